@@ -47,11 +47,17 @@ try {
   const candidate = await open('/cours');
   await is(candidate, 'waiting');
   await candidate.click('#pass');
+  await candidate.fill('input[name=code]', 'K7QM-2XRT');
+  await candidate.press('input[name=code]', 'Enter');
+  await candidate.waitForSelector('#problem');
+  expect(await candidate.inputValue('#code') === 'K7QM-2XRT', 'a wrong code has emptied the field');
   await candidate.fill('input[name=code]', CODE.toLowerCase());
   await check(candidate, 'code');
   await candidate.press('input[name=code]', 'Enter');
   await is(candidate, 'waiting');
-  console.log('a candidate who came last has typed a code');
+  await candidate.getByText('Votre code est accepté.').waitFor();
+  await pupil.getByText('Une personne est devant vous.').first().waitFor({ timeout: TIMEOUT });
+  console.log('a candidate who came last has typed a code, and the pupil counts them');
 
   await first.goto(`${BASE}/preau/session`);
   await first.click('summary');

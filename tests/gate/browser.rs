@@ -194,6 +194,39 @@ async fn link_that_is_opened_too_early_outlasts_a_reload_and_works_at_its_time()
     run_script(&scripts, "lesson.mjs", &[&base, code], &[]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: ends sessions in Chromium"]
+async fn late_form_arrives_once_and_the_pages_say_what_has_become_of_it() {
+    let Some(scripts) = browser_scripts().await else {
+        return;
+    };
+    let run = async |way: &str| {
+        let (mut site, portal) = (Site::with_defaults(1, "", "grace_s = 1").await, free_port());
+        site.stop_gate(0).await;
+        site.set_upstream(0, &format!("http://127.0.0.1:{portal}"));
+        site.portal.port = portal;
+        site.spawn_gate(0);
+        site.wait_until_ready(0).await;
+        let Some((_nginx, by_nginx)) = nginx(&site).await else {
+            return;
+        };
+        let base = match way {
+            "proxy" => format!("http://127.0.0.1:{}", site.gate(0).port),
+            _ => by_nginx,
+        };
+        let (preau, nodes) = (program(), site.cluster.addresses().join(","));
+        let args = [
+            &base,
+            &portal.to_string(),
+            way,
+            preau.to_str().unwrap(),
+            &nodes,
+        ];
+        run_script(&scripts, "late_form.mjs", &args, &[]).await;
+    };
+    tokio::join!(run("proxy"), run("nginx"));
+}
+
 /// Starts nginx before the site, and returns its address. `None` on a machine without nginx.
 pub async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
     let running = Proxy::Nginx

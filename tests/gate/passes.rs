@@ -18,15 +18,17 @@ const FORM: &[(&str, &str)] = &[
 pub const PAGE: &str = "/preau/enter?to=%2Fcours";
 
 impl User {
-    /// Types a code on the waiting page, and returns where it leads.
+    /// Types a code, and returns where it leads or what the page says.
     async fn type_code(&mut self, code: &str) -> String {
         let body = format!("to=%2Fcours&lang=en&code={code}");
         let answer = self
             .send(Method::POST, "/preau/pass", FORM, body.into())
             .await
             .unwrap();
-        assert_eq!(answer.status, 303);
-        answer.header(LOCATION.as_str()).to_owned()
+        match answer.status.is_redirection() {
+            true => answer.header(LOCATION.as_str()).to_owned(),
+            false => answer.text().to_owned(),
+        }
     }
 
     /// Class and arrival second in the user's ticket.
@@ -59,7 +61,7 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
     let typing = tokio::sync::Mutex::new(typing);
     eventually("the page offers to type a code", || async {
         let page = typing.lock().await.open(PAGE).await;
-        page.contains("code=\"").then_some(()).ok_or(page)
+        page.contains("id=\"pass\"").then_some(()).ok_or(page)
     })
     .await;
 
@@ -67,13 +69,12 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
     let mut typing = typing.into_inner();
     let (_, second) = typing.place();
     assert_eq!(typing.place(), (0, second));
-    let wrong = typing.type_code("0000-0000-0000").await;
-    assert_eq!(wrong, "/preau/enter?to=%2Fcours&code=wrong&lang=en");
-    let page = typing.open(&wrong).await;
+    let page = typing.type_code("0000-0000-0000").await;
+    assert!(page.contains(r#"value="0000-0000-0000""#), "{page}");
     assert!(page.contains("aria-invalid=\"true\"") && page.contains("This code does not work."));
     let typed = code.to_lowercase().replace('-', "+");
     assert_eq!(typing.type_code(&typed).await, format!("{PAGE}&lang=en"));
-    typing.open(PAGE).await;
+    assert!(typing.open(PAGE).await.contains("Votre code est accepté."));
     assert_eq!(typing.place(), (1, second));
 
     // A program that checks links keeps no cookie, and uses nothing up.
@@ -92,7 +93,7 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
     let linked = tokio::sync::Mutex::new(linked);
     eventually("the other gate knows the pass", || async {
         let page = linked.lock().await.open(PAGE).await;
-        page.contains("code=\"").then_some(()).ok_or(page)
+        page.contains("id=\"pass\"").then_some(()).ok_or(page)
     })
     .await;
     let mut linked = linked.into_inner();
@@ -114,7 +115,9 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
             let mut late = User::new(site.gate(nth).port);
             late.open("/cours").await;
             let next = late.type_code(code).await;
-            next.contains("code=wrong").then_some(()).ok_or(next)
+            next.contains("This code does not work.")
+                .then_some(())
+                .ok_or(next)
         })
         .await;
     }
@@ -133,4 +136,7 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
     .await;
     typing.open(PAGE).await;
     assert_eq!(typing.place(), (1, second));
+    // The pool has no pass left, and a user without a place has no waiting page.
+    let page = crate::lessons::follow(&mut User::new(site.gate(1).port), link).await;
+    assert!(page.contains("Ce code ne fonctionne pas."), "{page}");
 }

@@ -88,7 +88,7 @@ pub use config::{
 };
 pub use gate::{Gate, StartError};
 pub use metrics::descriptions as metric_descriptions;
-pub use page::{Page, Submission};
+pub use page::{CodeForm, Page, Submission};
 pub use proxy::connector::{Connector, connector};
 pub use routes::api::document;
 pub use trials::{trial_proof, trial_tag};

@@ -104,12 +104,12 @@ impl State {
     }
 }
 
-/// Field for the code of a pass on the waiting page.
+/// The form for the code of a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PassForm {
-    /// A link leads to the field.
+    /// The waiting page has a link to it.
     Link,
-    /// The page has the field.
+    /// The user has yet to give a code.
     Field,
     /// The code that the user typed gives no class.
     Wrong,
@@ -123,38 +123,12 @@ pub enum PassForm {
     Unchecked,
 }
 
-impl PassForm {
-    /// Returns the form that the waiting page's address asks for, by its parameter `code`.
-    pub(crate) fn from_name(name: &str) -> Self {
-        let early = name
-            .strip_prefix("early")
-            .and_then(|it| it.parse().ok())
-            .map(Self::Early);
-        let mut all = [Self::Wrong, Self::Over, Self::Full, Self::Unchecked]
-            .into_iter()
-            .chain(early);
-        all.find(|it| it.name() == name).unwrap_or(Self::Field)
-    }
-
-    /// Value of the parameter `code` for this form.
-    pub(crate) fn name(self) -> String {
-        match self {
-            Self::Link | Self::Field => String::new(),
-            Self::Wrong => "wrong".into(),
-            Self::Early(unix_s) => format!("early{unix_s}"),
-            Self::Over => "over".into(),
-            Self::Full => "full".into(),
-            Self::Unchecked => "unchecked".into(),
-        }
-    }
-}
-
 /// How a user stands, with everything that the page and the API show.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserStatus {
     /// The status in one word.
     pub state: State,
-    /// Users of the same class who are ahead, at all gates of the region.
+    /// Users who are ahead, at all gates of the region.
     pub ahead: Option<u64>,
     /// Estimated wait.
     pub wait: Option<Wait>,
@@ -170,8 +144,11 @@ pub struct UserStatus {
     pub left_s: Option<u32>,
     /// Text for which the user's browser has to find a number, if it has to work.
     pub work: Option<String>,
-    /// Field for the code of a pass, if the pool has passes.
+    /// Set if the pool has passes.
     pub pass_form: Option<PassForm>,
+    /// Whether a waiting user has their class by a pass.
+    #[serde(default)]
+    pub has_pass: bool,
 }
 
 impl UserStatus {
@@ -188,6 +165,7 @@ impl UserStatus {
             left_s: None,
             work: None,
             pass_form: None,
+            has_pass: false,
         }
     }
 }

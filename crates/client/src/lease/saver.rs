@@ -132,6 +132,11 @@ impl Saver {
         file.submit(run, move || {
             queue.lock().gate.note_saved(&gates, listed);
             written.send_replace(number);
+            queue.has_saved.notify_waiters();
+            // A logout may have come during the write.
+            if queue.lock().gate.is_unsaved() {
+                queue.hurry();
+            }
         });
     }
 }

@@ -29,6 +29,8 @@ use front_end::lease::{Answer, Names, Refused, Request, Tag};
 
 /// How often the keeper checks demand and deadlines.
 pub const POLL_EVERY: Duration = Duration::from_millis(50);
+/// Errands gather for this long, so that a stream of logouts shares its writes.
+const GATHER: Duration = Duration::from_millis(1);
 /// How often a holder without a queue reads its terms.
 const TERMS_EVERY: Duration = Duration::from_secs(3);
 /// How often a front-end checks its key file for changes.
@@ -263,6 +265,7 @@ impl Task {
                     None => std::future::pending().await,
                 }
             };
+            let mut has_advanced = true;
             tokio::select! {
                 (tag, outcome) = answered => {
                     call = None;
@@ -273,6 +276,8 @@ impl Task {
                     self.admitter.with(|admitter| self.keeper.close(admitter));
                 }
                 _ = ticks.tick() => {}
+                // Errands may come a thousand times a second, too often to wake all held requests.
+                () = self.next_errand() => has_advanced = false,
                 () = self.next_call() => self.admitter.with(|mut admitter| admitter.tick(clock::now())),
             }
             // Also during a call, which can take seconds: leases and sessions must end on time.
@@ -284,6 +289,11 @@ impl Task {
             }
             self.check_keys();
             self.publish();
+            if let SharedAdmitter::Queue(queue) = &self.admitter
+                && has_advanced
+            {
+                queue.has_advanced.notify_waiters();
+            }
         }
         self.admitter.with(|mut admitter| admitter.end());
         self.publish();
@@ -299,6 +309,21 @@ impl Task {
                 Some(left) => tokio::time::sleep(left).await,
                 None => std::future::pending().await,
             }
+        }
+    }
+
+    /// Waits until a request needs this task.
+    fn next_errand(&self) -> impl Future<Output = ()> + use<> {
+        let queue = match &self.admitter {
+            SharedAdmitter::Queue(queue) => Some(Arc::clone(queue)),
+            SharedAdmitter::Seats(_) => None,
+        };
+        async move {
+            let Some(queue) = queue else {
+                return std::future::pending().await;
+            };
+            queue.has_errand.notified().await;
+            tokio::time::sleep(GATHER).await;
         }
     }
 

@@ -18,7 +18,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use front_end::gates::{Gate, Shown, Visit};
-use tokio::sync::broadcast;
+use tokio::sync::{Notify, broadcast};
 
 use crate::clock;
 use crate::queue::{
@@ -73,6 +73,11 @@ pub struct SharedQueue {
     scope: Scope,
     issuer: AtomicU32,
     pub(crate) events: broadcast::Sender<Event>,
+    /// Notified when the cluster has answered, or time has advanced.
+    pub has_advanced: Notify,
+    /// Notified when the lease file was written.
+    pub has_saved: Notify,
+    pub(crate) has_errand: Notify,
 }
 
 /// The part behind the lock.
@@ -146,12 +151,20 @@ impl SharedQueue {
             scope,
             issuer: AtomicU32::new(0),
             events: broadcast::Sender::new(EVENTS),
+            has_advanced: Notify::new(),
+            has_saved: Notify::new(),
+            has_errand: Notify::new(),
         })
     }
 
     /// Calls the gate's state machine, with the time. The queue is locked meanwhile.
     pub fn with<R>(&self, f: impl FnOnce(&mut Gate, Duration) -> R) -> R {
         f(&mut self.lock().gate, clock::now())
+    }
+
+    /// Lets the lease's task look at once whether a report or a write is due: a request waits for it.
+    pub fn hurry(&self) {
+        self.has_errand.notify_one();
     }
 
     /// Reads the part behind the lock.

@@ -26,8 +26,12 @@ pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
 /// Returns the pause between the answer to a pull, if one came, and the next pull.
 pub fn pause_after(changes: Option<&Changes>) -> Duration {
-    let is_urgent = changes.is_some_and(Changes::is_urgent);
-    if is_urgent { PAUSE.1 } else { PAUSE.0 }
+    match changes {
+        // The next pull confirms the seats, for which users wait.
+        Some(changes) if changes.has_new_seats => Duration::ZERO,
+        Some(changes) if changes.is_urgent() => PAUSE.1,
+        _ => PAUSE.0,
+    }
 }
 
 impl Gate {
@@ -35,6 +39,7 @@ impl Gate {
     pub fn pull(&mut self, now: Duration, issuer: u32) -> Option<Pull> {
         self.give_back_unseated(now, issuer);
         let ask = self.ask_for_promise(now);
+        let has_new_seats = std::mem::take(&mut self.peers.get_mut(&issuer)?.lacks_seat);
         let peer = self.peers.get(&issuer).filter(|_| !self.is_gone)?;
         // It would lend seats to a reader that drops them, and hold their slots back.
         if peer.link == Link::TooOld {
@@ -64,6 +69,7 @@ impl Gate {
             ask,
             is_cut_off: self.queue.slots.is_cut_off,
             fetch: self.fetch_from(now, issuer),
+            has_new_seats,
         })
     }
 

@@ -41,6 +41,9 @@ pub struct Pull {
     /// Whether no node answers the sender.
     pub(super) is_cut_off: bool,
     pub(super) fetch: Option<Fetch>,
+    /// Asks the recipient to pull now, because users of the sender wait until it has their seats.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_new_seats: bool,
 }
 
 /// Asks for the first waiting users of a class, up to an arrival second.
@@ -154,7 +157,7 @@ impl Changes {
     /// Whether the next pull should follow at once, because a slot or a user waits for it.
     pub(crate) fn is_urgent(&self) -> bool {
         let has_more = !self.own.is_empty() || self.seats.len() >= MAX_ROWS;
-        !self.ended.is_empty() || !self.users.is_empty() || self.has_new_seats || has_more
+        !self.ended.is_empty() || !self.users.is_empty() || has_more
     }
 }
 

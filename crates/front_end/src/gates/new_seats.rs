@@ -22,6 +22,12 @@ impl Gate {
         readers.any(|(_, it)| !it.has_confirmed(id))
     }
 
+    /// Withholds a seat that is about to begin.
+    pub(super) fn withhold(&mut self, now: Duration, id: u64) {
+        self.new_seats.insert(id, now);
+        self.peers.values_mut().for_each(|it| it.lacks_seat = true);
+    }
+
     /// Lets the other gates know that a user may have heard of their seat.
     pub(super) fn make_known(&mut self, id: u64) {
         if self.new_seats.remove(&id).is_some() {

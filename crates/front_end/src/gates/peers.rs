@@ -37,6 +37,8 @@ pub struct Peer {
     pub polled: BTreeMap<u64, u32>,
     /// After a restart: the next of this gate's own seats to fetch from it.
     pub own_from: Option<u64>,
+    /// Whether a seat has begun since the last pull from it, and is withheld until it has a copy.
+    pub lacks_seat: bool,
     /// Its queue, by class.
     pub waiting: Vec<Curve>,
 }
@@ -184,11 +186,17 @@ impl Gate {
         self.issuer < gate
     }
 
-    /// Returns how many users of a class wait at other gates and arrived before a second.
+    /// Returns how many users at other gates are ahead of one of this class and arrival second.
     pub fn ahead(&self, class: u8, second: u32) -> u64 {
-        let curves = self.peers.values();
-        let curves = curves.filter_map(|peer| peer.waiting.get(usize::from(class)));
-        curves.fold(0, |sum, curve| sum.saturating_add(before(curve, second)))
+        let others = self.queue.classes_before(class).map(|it| (it, u32::MAX));
+        let counts = others.chain([(class, second)]).flat_map(|(class, second)| {
+            let curves = self
+                .peers
+                .values()
+                .filter_map(move |it| it.waiting.get(usize::from(class)));
+            curves.map(move |it| before(it, second))
+        });
+        counts.fold(0, u64::saturating_add)
     }
 }
 

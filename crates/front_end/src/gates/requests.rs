@@ -62,7 +62,7 @@ impl Gate {
                 self.queue.set_class(now, id, class);
             }
             if self.fencing.is_some() && token.seat.is_none() && self.queue.is_called(id) {
-                self.new_seats.insert(id, now);
+                self.withhold(now, id);
             }
             self.queue.poll(now, id)
         } else {

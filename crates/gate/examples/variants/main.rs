@@ -7,7 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
-use gate::{Link, Page, PageConfig, PassForm, State, UserStatus};
+use gate::{CodeForm, Link, Page, PageConfig, PassForm, State, UserStatus};
 
 mod statuses;
 
@@ -42,6 +42,10 @@ pub fn write(directory: &Path, texts: Option<PathBuf>) -> Result<(), Box<dyn std
     std::fs::create_dir_all(directory)?;
     std::fs::write(directory.join("csp.txt"), page.csp().as_bytes())?;
     for language in page.languages() {
+        for (name, form) in statuses::code_forms() {
+            let file = format!("{name}.{}.html", language.tag());
+            std::fs::write(directory.join(file), page.pass(language, form))?;
+        }
         for (name, status) in statuses::statuses() {
             let html = page.html(
                 None,

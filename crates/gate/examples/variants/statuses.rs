@@ -2,7 +2,7 @@
 
 use quota::Wait;
 
-use super::{PassForm, State, UserStatus};
+use super::{CodeForm, PassForm, State, UserStatus};
 
 const REASON: &str = "Travaux sur le réseau. Merci de votre patience !";
 
@@ -22,8 +22,9 @@ pub fn statuses() -> Vec<(&'static str, UserStatus)> {
         wait: Some(Wait { p50_s, p90_s }),
         ..polls(State::Waiting, ask_in_s)
     };
-    let with_pass = |form| UserStatus {
-        pass_form: Some(form),
+    let with_pass = |has_pass| UserStatus {
+        pass_form: Some(PassForm::Link),
+        has_pass,
         ..waiting(1_340, 380, 610, 30)
     };
     let left = |state, left_s| UserStatus {
@@ -80,16 +81,8 @@ pub fn statuses() -> Vec<(&'static str, UserStatus)> {
                 ..polls(State::Paused, 10)
             }),
         ),
-        ("waiting-pass", with_pass(PassForm::Link)),
-        ("waiting-code", with_pass(PassForm::Field)),
-        ("waiting-wrong-code", with_pass(PassForm::Wrong)),
-        (
-            "waiting-early-code",
-            with_pass(PassForm::Early(1_804_579_080)),
-        ),
-        ("waiting-ended-code", with_pass(PassForm::Over)),
-        ("waiting-full-lesson", with_pass(PassForm::Full)),
-        ("waiting-unchecked-code", with_pass(PassForm::Unchecked)),
+        ("waiting-pass", with_pass(false)),
+        ("waiting-accepted-code", with_pass(true)),
         ("checking", polls(State::Checking, 1)),
         (
             "working",
@@ -121,4 +114,28 @@ pub fn statuses() -> Vec<(&'static str, UserStatus)> {
         ("ending-now", left(State::Ending, 42)),
         ("ending-last", left(State::Ending, 4)),
     ]
+}
+
+/// Returns the form for a code, without a problem and with each one.
+pub fn code_forms() -> [(&'static str, CodeForm<'static>); 6] {
+    let problems = [
+        ("code", PassForm::Field),
+        ("code-wrong", PassForm::Wrong),
+        ("code-early", PassForm::Early(4_102_480_800)),
+        ("code-over", PassForm::Over),
+        ("code-full", PassForm::Full),
+        ("code-unchecked", PassForm::Unchecked),
+    ];
+    let (code, to, may_wait) = ("K7QM-2XRT-9DPA", "/cours", false);
+    problems.map(|(name, why)| {
+        (
+            name,
+            CodeForm {
+                why,
+                code,
+                to,
+                may_wait,
+            },
+        )
+    })
 }

@@ -8,6 +8,7 @@ mod observing;
 mod polls;
 mod proof_of_work;
 mod rhythm;
+mod waits;
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -38,22 +39,23 @@ use hints::Hints;
 use polls::schedule::PollSchedule;
 use polls::statuses::Statuses;
 use proof_of_work::ProofOfWork;
+use waits::retry_while;
 
 pub use answer::{Answer, TokenChange};
 pub use deciding::decision::{Basis, Decision};
 pub use deciding::lending::HOLD;
-pub use deciding::logouts::around_cuts;
+
 pub use deciding::overtime::passes_anywhere;
 pub use deciding::questions::{Question, Reply, Standing};
 pub use observing::observer::{Observed, Observer};
 pub use polls::schedule::max_pause_s;
 pub use polls::status_cache::{CachedStatus, Openings, StatusCache};
+pub use waits::around_cuts;
 
 /// Longest time that a request with a seat from before a restart is held, until the coordinator confirms the seat.
 /// Proxies wait longer than this for an answer.
 const CONFIRM_WITHIN: Duration = Duration::from_millis(1_500);
-/// Interval at which a held request looks whether the seat is confirmed.
-const CONFIRM_EVERY: Duration = Duration::from_millis(50);
+
 /// Requests without cookies that pass on one session: per second, and at once.
 const PARTS: (u32, u32) = (10, 200);
 /// The same for the health checks of one address.
@@ -100,9 +102,11 @@ pub struct Admission {
     pub observer: Option<Observer>,
     /// Whatever the gate knows to be wrong.
     pub problems: Problems,
-    /// A logout waits for the next pulls, and a pull has ended.
+    /// A logout or a new seat waits for the next pulls, and a pull in either direction has ended.
     pub has_news: Notify,
     pub has_pulled: Notify,
+    /// A form has come that may be held.
+    has_form: Notify,
     started: Instant,
 }
 
@@ -196,6 +200,7 @@ impl Admission {
             problems: Problems::default(),
             has_news: Notify::new(),
             has_pulled: Notify::new(),
+            has_form: Notify::new(),
             started: Instant::now(),
         };
         this.apply(config);
@@ -475,7 +480,14 @@ impl Admission {
             Ok(QueueAnswer::Waiting { .. }) => is_on_hold(),
             _ => false,
         };
-        let status = match retry_while(is_pending, || asks.poll(token)).await {
+        let mut answer = retry_while(asks.front_end, is_pending, || asks.poll(token)).await;
+        if !is_seat
+            && matches!(answer, Ok(QueueAnswer::Checking))
+            && self.spread_seat(asks.front_end, token).await
+        {
+            answer = asks.poll(token);
+        }
+        let status = match answer {
             // No slot is free yet, for example because the lease of a gate that has died hasn't expired. The user keeps
             // the seat, and the session continues later.
             Ok(QueueAnswer::Waiting { place, .. }) if is_on_hold() => {
@@ -551,14 +563,4 @@ fn give_way(gate: &mut Gate, now: Duration, id: u64) {
     } else if gate.queue.leave(now, id) {
         gate.drop_twin(now, id);
     }
-}
-
-/// Repeats a question while its answer is pending, for at most [`CONFIRM_WITHIN`].
-async fn retry_while<T>(is_pending: impl Fn(&T) -> bool, ask: impl Fn() -> T) -> T {
-    let (mut answer, started) = (ask(), Instant::now());
-    while is_pending(&answer) && started.elapsed() < CONFIRM_WITHIN {
-        tokio::time::sleep(CONFIRM_EVERY).await;
-        answer = ask();
-    }
-    answer
 }

@@ -17,8 +17,9 @@ use crate::waiting_room::WaitingRoom;
 
 /// Interval at which the gate looks whether the mode has changed.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Interval at which the gate reads the calendar again while users can't enter.
-const READ_EVERY: Duration = Duration::from_secs(30);
+/// Interval at which the gate reads the calendar again while users can't enter: if some wait, and
+/// if none does. An operator may move the end of a pause, which changes no mode.
+const READ_EVERY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 /// Timeout for reading the calendar.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -27,6 +28,10 @@ pub async fn watch(config: Config, nodes: Nodes, room: Arc<WaitingRoom>, stop: C
     let cache = &room.status_cache;
     let mut latest: Option<(Modes, Instant)> = None;
     while stop.run_until_cancelled(sleep(CHECK_EVERY)).await.is_some() {
+        let every = match cache.get().is_some_and(|it| it.queue.waiting > 0) {
+            true => READ_EVERY.0,
+            false => READ_EVERY.1,
+        };
         let modes = cache.get().map(|status| status.queue.modes.clone());
         let Some(modes) = modes.filter(can_open) else {
             latest = None;
@@ -34,11 +39,7 @@ pub async fn watch(config: Config, nodes: Nodes, room: Arc<WaitingRoom>, stop: C
             continue;
         };
         let is_same = latest.as_ref().is_some_and(|(of, _)| *of == modes);
-        if is_same
-            && latest
-                .as_ref()
-                .is_some_and(|(_, at)| at.elapsed() < READ_EVERY)
-        {
+        if is_same && latest.as_ref().is_some_and(|(_, at)| at.elapsed() < every) {
             continue;
         }
         if !is_same {

@@ -86,10 +86,17 @@ impl Assets {
     }
 }
 
-/// Removes indentation, empty lines and lines that are comments: a third of the text.
+/// Removes comments, indentation and most line breaks. Each comment must have a line of its own.
 pub(super) fn minified(source: &str) -> String {
     let lines = source.lines().map(str::trim);
     let is_comment = |line: &str| line.starts_with("//") || line.starts_with("/*");
     let lines = lines.filter(|line| !line.is_empty() && !is_comment(line));
-    lines.collect::<Vec<_>>().join("\n")
+    let joint = |line: &str| {
+        if line.ends_with([';', ',', '{', '}']) {
+            ""
+        } else {
+            "\n"
+        }
+    };
+    lines.flat_map(|line| [line, joint(line)]).collect()
 }

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::texts::Language;
 use super::{Page, StatusText};
+use crate::request::PortalRequest;
 use crate::user_status::{State, UserStatus};
 
 /// The time that a last page has left shows from here on, in seconds. More would seem a promise.
@@ -20,8 +21,12 @@ pub enum Submission {
     /// The browser keeps it, and the user sends it again with the reload button. A reload by
     /// script would make another site's form look like one of the portal's own.
     KeptFromElsewhere,
-    /// It has reached the portal.
+    /// The browser keeps it, and the portal may have it. The user checks, and has a button.
+    KeptInDoubt,
+    /// The portal has accepted it.
     Delivered,
+    /// It has gone to the portal, whose answer the gate hasn't seen.
+    Unconfirmed,
     /// It is a logout, which has not reached the portal.
     RefusedLogout,
     /// It is a logout, which has reached the portal.
@@ -31,10 +36,21 @@ pub enum Submission {
 }
 
 impl Submission {
+    /// Returns how a tab keeps a form that is refused.
+    pub(crate) fn kept(wanted: &PortalRequest) -> Self {
+        match wanted.is_same_origin {
+            true if wanted.is_work => Self::Kept,
+            true => Self::KeptForUser,
+            false => Self::KeptFromElsewhere,
+        }
+    }
+
     /// Returns the name of the text for a page that keeps no form.
     pub(super) fn news(self) -> Option<&'static str> {
         match self {
-            Self::Kept | Self::KeptForUser | Self::KeptFromElsewhere | Self::LastPage => None,
+            Self::Kept | Self::KeptForUser | Self::KeptFromElsewhere => None,
+            Self::KeptInDoubt | Self::LastPage => None,
+            Self::Unconfirmed => Some("unconfirmed"),
             Self::Delivered => Some("delivered"),
             Self::RefusedLogout => Some("logout-refused"),
             Self::DeliveredLogout => Some("logout-delivered"),
@@ -50,6 +66,8 @@ pub(super) struct KeptTexts {
     pub turn: String,
     /// Label of the button that sends the form, unless the page does so by itself.
     pub send: Option<String>,
+    /// Label of the link by which the user checks whether the portal has it.
+    pub check: Option<String>,
     pub without_script: String,
     pub queue_link: String,
 }
@@ -75,13 +93,16 @@ impl Page {
             Submission::Kept => ("here", "kept", "kept-turn"),
             Submission::KeptForUser => ("here", "kept-for-user", "kept-for-user-turn"),
             Submission::KeptFromElsewhere => ("elsewhere", "kept-elsewhere", "kept-elsewhere-turn"),
+            Submission::KeptInDoubt => ("here", "kept-in-doubt", "kept-in-doubt-turn"),
             _ => return None,
         };
+        let is_in_doubt = submission == Submission::KeptInDoubt;
         Some(KeptTexts {
             from,
             waiting: text(waiting),
             turn: text(turn),
-            send: (submission == Submission::KeptForUser).then(|| text("kept-send")),
+            send: (is_in_doubt || submission == Submission::KeptForUser).then(|| text("kept-send")),
+            check: is_in_doubt.then(|| text("kept-check")),
             without_script: text("kept-without-script"),
             queue_link: text("kept-queue"),
         })

@@ -23,11 +23,11 @@ use jiff::tz::{TimeZone, TimeZoneDatabase};
 use crate::admission::max_pause_s;
 use crate::config::{Link, PageConfig};
 use crate::return_path::{TO_PORTAL, address, is_long};
-use crate::user_status::{PassForm, State, UserStatus};
+use crate::user_status::{State, UserStatus};
 use assets::{Assets, minified};
 use logo::read_logo;
 use messages::KeptTexts;
-pub(crate) use pass::RefusedCode;
+pub use pass::CodeForm;
 use status_text::Translator;
 use text_files::TextsError;
 use texts::{Language, Texts};
@@ -104,7 +104,6 @@ struct PageTemplate<'a> {
     reference: Option<String>,
     /// Address of the polls.
     ask: String,
-    /// Query by which forms pass on a path that is too long for their body; else empty.
     long_to: String,
     /// What the browser has to work for, and the script that does it.
     work: Option<(&'a str, &'a str)>,
@@ -129,27 +128,14 @@ struct PageTemplate<'a> {
     onward: Option<String>,
     /// Label of the button that joins the queue again.
     again: Option<String>,
-    pass: Option<PassTexts>,
+    /// Label and address of the link to the page for a code.
+    pass: Option<[String; 2]>,
     leave: Option<LeaveButton>,
     meanwhile: String,
     links: &'a [Link],
     new_tab: String,
     languages: Vec<LanguageLink<'a>>,
     languages_label: String,
-}
-
-/// Texts about passes: a link, or the field to which it leads.
-struct PassTexts {
-    offer: String,
-    address: String,
-    field: Option<PassField>,
-}
-
-struct PassField {
-    label: String,
-    button: String,
-    /// Why the last code gave no class; empty if there was none.
-    error: String,
 }
 
 /// Texts of the button that gives up the place or the session, after a confirmation.
@@ -277,10 +263,7 @@ impl Page {
                 None => format!("/preau/turn?lang={lang}"),
             },
             kept,
-            long_to: match is_long(to) {
-                true => address("?", to, &[]),
-                false => String::new(),
-            },
+            long_to: long_to(to),
             rtl: language.is_rtl(),
             css: &self.assets.css,
             refresh_js: &self.assets.refresh_js,
@@ -298,11 +281,7 @@ impl Page {
                 Some(left) => ask.min((left / 2).max(5)),
                 None => ask,
             }),
-            reload_in_s: status.ask_in_s.map(|ask| match status.pass_form {
-                // A reload would delete what the user is typing.
-                Some(form) if form != PassForm::Link => self.kept_s(),
-                _ => ask.max(self.min_reload_s()),
-            }),
+            reload_in_s: status.ask_in_s.map(|ask| ask.max(self.min_reload_s())),
             address: here(state, to, &[("lang", &lang)]),
             failed: text("failed"),
             signal: state
@@ -318,20 +297,14 @@ impl Page {
                 _ => None,
             },
             again: (state.is_gone() && !is_linked).then(|| text("again")),
-            pass: status.pass_form.map(|form| PassTexts {
-                offer: text("pass"),
-                address: here(state, to, &[("lang", &lang), ("code", "")]),
-                field: (form != PassForm::Link).then(|| PassField {
-                    label: text("pass-code"),
-                    button: text("pass-use"),
-                    error: self.translator(language).code_problem(form),
-                }),
+            pass: (status.pass_form.is_some() && !status.has_pass).then(|| {
+                [
+                    text("pass"),
+                    address("/preau/pass?", to, &[("lang", &lang)]),
+                ]
             }),
             leave: leave(state).map(|ids| LeaveButton {
-                address: match is_linked {
-                    true => address("/preau/leave?", to, &[]),
-                    false => "/preau/leave".into(),
-                },
+                address: address("/preau/leave?", to, &[("lang", &lang)]),
                 label: text(ids[0]),
                 sure: text(ids[1]),
                 yes: text(ids[2]),
@@ -339,20 +312,20 @@ impl Page {
             meanwhile: text("meanwhile"),
             links: if state.is_in() { &[] } else { &self.links },
             new_tab: text("new-tab"),
-            languages: self
-                .languages()
-                .iter()
-                .map(|language| LanguageLink {
-                    tag: language.tag(),
-                    address: here(state, to, &[("lang", &language.tag())]),
-                    name: language.name(),
-                })
-                .collect(),
+            languages: self.language_links(|tag| here(state, to, &[("lang", tag)])),
             languages_label: text("languages"),
             lang,
         };
         // This can't fail, because the template only writes to memory.
         template.render().unwrap_or_default()
+    }
+
+    fn language_links(&self, address: impl Fn(&str) -> String) -> Vec<LanguageLink<'_>> {
+        Vec::from_iter(self.languages().iter().map(|language| LanguageLink {
+            tag: language.tag(),
+            address: address(&language.tag()),
+            name: language.name(),
+        }))
     }
 
     /// Returns sentences on what happens next and what the user can do.
@@ -412,6 +385,14 @@ fn leave(state: State) -> Option<[&'static str; 3]> {
             Some(["leave-queue", "leave-queue-sure", "leave-queue-yes"])
         }
         _ => None,
+    }
+}
+
+/// Returns the query by which a form passes on a path that is too long for its body; else empty.
+fn long_to(to: &str) -> String {
+    match is_long(to) {
+        true => address("?", to, &[]),
+        false => String::new(),
     }
 }
 

@@ -7,6 +7,7 @@
   var announcedAt = Date.now();
   var failures = 0;
   var polling = false;
+  var usualPause = Number(data('in'));
   var due = 0;
   var timer;
   // Once the user has asked for a signal, a page that nobody looks at doesn't enter by itself.
@@ -160,7 +161,13 @@
     if (send) {
       // The form may hold a password, and its user may have left the computer.
       send.hidden = false;
-      send.addEventListener('click', function () { location.reload(); }, false);
+      var button = send.querySelector('button');
+      button.addEventListener('click', function () {
+        // A second tap would send it twice. But the user may also decline the browser's question.
+        button.disabled = true;
+        setTimeout(function () { button.disabled = false; }, 20000);
+        location.reload();
+      }, false);
       document.title = text('kept');
     // Browsers treat a reload by script as a request of this site, with all its cookies.
     } else if (kept.getAttribute('data-from') === 'here' && !leaving) location.reload();
@@ -171,6 +178,7 @@
   function answered(turn) {
     var isIn = turn.state === 'seated' || turn.state === 'ending';
     var hadFailed = failures > 1;
+    usualPause = turn.ask_in_s || 60;
     failures = 0;
     if (turn.state === 'called') return callUser(turn);
     enterBefore = 0;
@@ -191,7 +199,7 @@
     show(turn);
     announce(message || summary(), hadFailed || message);
     // Near the end of a session, polls are more frequent, so that the user is warned in time.
-    var pause = turn.ask_in_s || 60;
+    var pause = usualPause;
     if (turn.left_s !== null) pause = Math.min(pause, Math.max(5, turn.left_s / 2));
     later(Math.max(1, pause));
   }
@@ -208,7 +216,8 @@
     try { asked = Number(request.getResponseHeader('Retry-After')) || 0; } catch (none) { asked = 0; }
     failures += 1;
     if (failures > 1 && request.status >= 200 && request.status < 429) blocked();
-    var pause = Math.min(40, 5 * Math.pow(2, failures - 1));
+    // A user whose turn is near must be back as soon as the gate is.
+    var pause = Math.min(40, 5 * Math.pow(2, failures - 1), Math.max(5, 2 * usualPause));
     later(Math.max(pause, Math.min(asked, 60)) * (0.75 + Math.random() / 2));
     say('failed', data('failed'));
     root.className = 'failing';

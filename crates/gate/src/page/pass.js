@@ -5,13 +5,31 @@
   'use strict';
   // A class's browsers don't all ask in the same second.
   var SPREAD_MS = 3000;
+  var POLL_MS = 10000;
   var field = /** @type {HTMLInputElement} */ (document.getElementById('code'));
   var form = /** @type {HTMLFormElement} */ (field.form);
   var to = /** @type {HTMLInputElement} */ (form.elements.namedItem('to'));
   var earlyS = form.getAttribute('data-early-s');
   /** @type {(state: string[] | null) => void} */
   function remember(state) {
-    if (history.replaceState) history.replaceState(state, '', form.action.replace(/\?.*/, ''));
+    if (history.replaceState) history.replaceState(state, '', form.action.replace(/[?#].*/, ''));
+  }
+  var ask = form.getAttribute('data-ask');
+  var found = /^#code=([\w-]+)/.exec(location.hash);
+  var without = /** @type {HTMLAnchorElement} */ (document.getElementById('without'));
+  // Keeps the user's place. At their turn they need no code.
+  function poll() {
+    var request = new XMLHttpRequest();
+    request.open('GET', String(ask), true);
+    request.onload = function () {
+      if (/^\{"state":"called"/.test(request.responseText)) location.replace(without.href);
+    };
+    request.send();
+  }
+  if (ask) setInterval(poll, POLL_MS);
+  if (!found) {
+    form.action += location.hash;
+    without.href += location.hash;
   }
   if (earlyS) {
     // A reload starts over like the link, because the cookie of this request may be gone by then.
@@ -26,7 +44,6 @@
     }, 500);
     return;
   }
-  var found = /^#code=([\w-]+)/.exec(location.hash);
   var given = found ? [found[1], to.value] : history.state;
   if (!given) return;
   field.value = given[0];

@@ -5,9 +5,9 @@
 
 /** @typedef {{left: number, top: number, right: number, bottom: number}} Box */
 
-// Moves a banner to where it hides no control, for as long as it is in the page. Call the result
-// when the banner has a new text. Each comment has one line, because the gate strips them by line.
-/** @type {(banner: HTMLElement) => () => void} */
+// Shows a banner where it hides no control. Call the result with `true` when the banner has a new
+// text, and with `null` to remove it. Each comment has one line, as the gate strips them by line.
+/** @type {(banner: HTMLElement) => (shows: true | null) => void} */
 function keepClear(banner) {
   var CONTROLS = 'a[href],button,input,select,textarea,summary,iframe,frame,[onclick],' +
     '[tabindex],[contenteditable],[role=button],[role=link],[role=tab],[role=menuitem]';
@@ -51,8 +51,29 @@ function keepClear(banner) {
     }, 0);
   }
 
+  // Only what is inside a modal dialog can be reached, and only a popover is drawn above it.
+  /** @type {() => boolean} Returns whether the banner has moved. */
+  function attach() {
+    /** @type {Element} */
+    var home = document.body;
+    var modal = 'dialog:modal';
+    try {
+      home = (document.activeElement || home).closest(modal) || document.querySelector(modal) || home;
+    } catch (old) {
+      // Old browsers know no such selector.
+    }
+    if (banner.parentNode === home) return false;
+    home.appendChild(banner);
+    if (banner.showPopover) {
+      banner.popover = 'manual';
+      banner.showPopover();
+    }
+    return true;
+  }
+
   /** @type {(isNew: boolean) => void} */
   function place(isNew) {
+    isNew = attach() || isNew;
     var now = banner.getBoundingClientRect();
     var view = box(0, 0, { width: window.innerWidth, height: window.innerHeight });
     var all = controls(document, view, []);
@@ -76,9 +97,10 @@ function keepClear(banner) {
     banner.style.top = best.top + 'px';
   }
 
-  var timer = setInterval(function () {
-    if (!banner.parentNode) clearInterval(timer);
-    else if (!document.hidden) place(false);
-  }, LOOK_MS);
-  return function () { place(true); };
+  var timer = setInterval(function () { if (!document.hidden) place(false); }, LOOK_MS);
+  return function (shows) {
+    if (shows) return place(true);
+    clearInterval(timer);
+    if (banner.parentNode) banner.parentNode.removeChild(banner);
+  };
 }

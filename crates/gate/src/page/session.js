@@ -2,7 +2,7 @@
 // Its classes begin with `preau-`.
 (function () {
   'use strict';
-  if (!window.XMLHttpRequest || !window.JSON || window.preauSession) return;
+  if (window.preauSession) return;
   window.preauSession = true;
   var banner = null;
   var shown = '';
@@ -44,7 +44,7 @@
     return element;
   }
   function clear() {
-    if (banner && banner.parentNode) banner.parentNode.removeChild(banner);
+    if (banner) place(null);
     banner = null;
     shown = '';
   }
@@ -63,7 +63,6 @@
       banner.className = 'preau-banner';
       banner.setAttribute('role', 'alert');
       banner.lang = lang;
-      document.body.appendChild(banner);
       place = keepClear(banner);
     }
     // Otherwise only the time changes, so that the focus stays.
@@ -80,6 +79,8 @@
       if (words.more) {
         var more = make('a', 'display:inline-block;padding:10px 8px;color:#a9c3ff', words.more);
         more.className = 'preau-more';
+        // This page may have unsaved text.
+        more.target = '_blank';
         more.href = '/preau/session?&at=' + location.pathname + location.search;
         parts.push(more);
       }
@@ -91,8 +92,8 @@
     var isLogin = secret && secret.offsetWidth && !document.querySelector('textarea');
     var isOfWork = isOut || state === 'back';
     banner.querySelector('.preau-left').textContent =
-      isLogin && isOfWork ? '' : words.text || words.left;
-    if (isNew) place();
+      isLogin && isOfWork ? '' : words.text || (words.more ? words.what + ' ' : '') + words.left;
+    if (isNew) place(true);
   }
 
   function answered(turn) {
@@ -230,7 +231,7 @@
   document.addEventListener('visibilitychange', function () {
     if (!document.hidden && due && Date.now() >= due) ask();
   }, false);
-  window.addEventListener('resize', function () { if (banner) place(); }, false);
+  window.addEventListener('resize', function () { if (banner) place(true); }, false);
   window.addEventListener('blur', function () { listen(window); }, false);
   listen(window);
   // A user who opens a page is there. The first poll turns a borrowed slot into their session.

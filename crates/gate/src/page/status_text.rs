@@ -114,9 +114,10 @@ impl Translator<'_> {
                 Some(args) => self.text("tab-place", args),
                 None => self.text("tab", &[("title", title.as_str().into())]),
             },
-            more: has_message.then(|| match state {
-                State::Ending => self.text("my-session", &[]),
-                _ => self.text("again", &[]),
+            more: (state == State::Ending).then(|| {
+                ["my-session", "new-tab"]
+                    .map(|id| self.text(id, &[]))
+                    .join(" ")
             }),
             close: has_message.then(|| self.text("close", &[])),
             title,
@@ -128,7 +129,8 @@ impl Translator<'_> {
         let reason = Some(reason.trim()).filter(|reason| !reason.is_empty());
         let reason = reason.map(|reason| self.text("reason", &[("reason", reason.into())]));
         let fewer = (status.fewer && status.state.is_queued()).then(|| self.text("fewer", &[]));
-        let lines: Vec<String> = fewer.into_iter().chain(reason).collect();
+        let pass = status.has_pass.then(|| self.text("pass-accepted", &[]));
+        let lines = Vec::from_iter([pass, fewer, reason].into_iter().flatten());
         lines.join("\n")
     }
 
@@ -166,7 +168,10 @@ impl Translator<'_> {
         match form {
             PassForm::Link | PassForm::Field => String::new(),
             PassForm::Early(unix_s) => self.at("pass-early", Some(unix_s)),
-            _ => self.text(&format!("pass-{}", form.name()), &[]),
+            PassForm::Wrong => self.text("pass-wrong", &[]),
+            PassForm::Over => self.text("pass-over", &[]),
+            PassForm::Full => self.text("pass-full", &[]),
+            PassForm::Unchecked => self.text("pass-unchecked", &[]),
         }
     }
 

@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use quota::Wait;
 
 use super::*;
+use crate::user_status::PassForm;
 use text_files::ids;
 
 #[path = "../../examples/variants/statuses.rs"]
@@ -125,6 +126,8 @@ fn every_built_in_text_is_used() {
         Submission::Kept,
         Submission::KeptForUser,
         Submission::KeptFromElsewhere,
+        Submission::KeptInDoubt,
+        Submission::Unconfirmed,
         Submission::Delivered,
         Submission::RefusedLogout,
         Submission::DeliveredLogout,
@@ -153,15 +156,9 @@ fn every_built_in_text_is_used() {
     for (_, status) in statuses::statuses() {
         local.html(Some(Reference::of(1)), None, &status, language, TO);
     }
-    let why = crate::PassForm::Early(0);
-    page.pass(
-        language,
-        Some(RefusedCode {
-            why,
-            code: "",
-            to: TO,
-        }),
-    );
+    for (_, form) in statuses::code_forms() {
+        page.pass(language, form);
+    }
     let mut used = texts::USED.with_borrow(Clone::clone);
     used.insert("language-name".to_owned());
     let there: BTreeSet<String> = ids(include_str!("../../texts/fr.ftl"))

@@ -65,6 +65,8 @@ impl Region {
         {
             self.admission.has_pulled.notify_waiters();
             match last.insert(peer).is_reachable {
+                // Even a timer of no length would wait for its next millisecond.
+                true if pause.is_zero() => {}
                 true => drop(timeout(pause, news).await),
                 false => sleep(pause).await,
             }

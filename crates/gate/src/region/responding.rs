@@ -45,9 +45,14 @@ impl Region {
         let (admission, shared) = (&self.admission, front_end.shared());
         let yes_if = |is_so| if is_so { Response::Yes } else { Response::No };
         match message {
-            Message::Pull(pull) => shared
-                .with(|gate, now| gate.answer_pull(now, &pull))
-                .map_or(Response::No, Response::Changes),
+            Message::Pull(pull) => {
+                let changes = shared.with(|gate, now| gate.answer_pull(now, &pull));
+                if pull.has_new_seats {
+                    admission.has_news.notify_waiters();
+                }
+                admission.has_pulled.notify_waiters();
+                changes.map_or(Response::No, Response::Changes)
+            }
             Message::Ask {
                 user,
                 question,

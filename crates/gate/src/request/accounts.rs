@@ -60,7 +60,7 @@ impl LogoutSign {
 }
 
 /// Whether a path with its query is where portals take a password.
-pub(super) fn is_login_address(uri: &str) -> bool {
+pub fn is_login_address(uri: &str) -> bool {
     let (path, query) = uri.split_once('?').unwrap_or((uri, ""));
     let mut names = segments(path).map(|it| letters(stem(it)));
     // A wiki may have a page named "login", which `?do=edit` saves.

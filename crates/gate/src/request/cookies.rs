@@ -1,8 +1,9 @@
-//! The cookie that keeps a user's token: an invitation, a ticket or a seat. A second one keeps the proof of a pass.
+//! The cookie that keeps a user's token: an invitation, a ticket or a seat. Two more keep the proof of a
+//! pass, and the receipt of a late form.
 
 use axum::http::HeaderValue;
 use axum::http::header::{COOKIE, HeaderMap};
-use client::tokens::{Kind, MAX_TOKEN_CHARS};
+use client::tokens::{Kind, MAX_TOKEN_CHARS, TOKEN_LIFE_S};
 use cookie::{Cookie, SameSite, time::Duration};
 
 use crate::config::Config;
@@ -17,6 +18,26 @@ const MAX_TOKENS: usize = 3;
 const PASS_SUFFIX: &str = "-pass";
 /// The proof of a lesson's seat has the name of its class.
 const MAX_PROOF_CHARS: usize = 512;
+
+const RECEIPT_SUFFIX: &str = "-sent";
+
+/// Comes with the answer to a late form, so that any gate can tell what the browser has got.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Receipt {
+    pub number: u64,
+    pub outcome: Outcome,
+}
+
+/// What has become of a late form.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    /// Another proxy has carried the portal's answer.
+    Unknown,
+    /// The portal has accepted it, and leads on to a page.
+    Accepted,
+    /// The answer was a page, which speaks for itself.
+    Shown,
+}
 
 /// Reads and writes the cookies that keep a user's token, and the proof of a pass.
 ///
@@ -87,6 +108,24 @@ impl Cookies {
         cookie_values(headers, &self.pass_names[usize::from(secure)])
             .find(|it| it.len() <= MAX_PROOF_CHARS)
             .map(str::to_owned)
+    }
+
+    /// Returns the receipt in a request's cookies.
+    pub(crate) fn receipt(&self, headers: &HeaderMap, secure: bool) -> Option<Receipt> {
+        let name = self.name(secure).to_owned() + RECEIPT_SUFFIX;
+        let (number, outcome) = cookie_values(headers, &name).next()?.split_once('.')?;
+        let mut all = [Outcome::Unknown, Outcome::Accepted, Outcome::Shown].into_iter();
+        Some(Receipt {
+            number: number.parse().ok()?,
+            outcome: all.find(|&it| outcome.parse() == Ok(it as u8))?,
+        })
+    }
+
+    /// Returns the `Set-Cookie` header by which a browser keeps a receipt.
+    pub(crate) fn set_receipt(&self, receipt: Receipt, secure: bool) -> Option<HeaderValue> {
+        let name = self.name(secure).to_owned() + RECEIPT_SUFFIX;
+        let value = format!("{}.{}", receipt.number, receipt.outcome as u8);
+        self.build(&name, &value, TOKEN_LIFE_S, secure)
     }
 
     /// Returns the `Set-Cookie` header by which a browser keeps a token for `max_age_s` seconds.

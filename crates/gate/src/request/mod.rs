@@ -25,12 +25,12 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Version};
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use front_end::queue::Step;
 
-pub use accounts::LogoutSign;
+pub use accounts::{LogoutSign, is_login_address};
 pub use browser_headers::{
     accepted_languages, is_browser, is_cross_origin, is_office, is_speculation, opens_document,
 };
 pub use content::{Content, MAX_SHORT_BYTES};
-pub use cookies::{Cookies, across_sites, cookie_values, only_over_https};
+pub use cookies::{Cookies, Outcome, Receipt, across_sites, cookie_values, only_over_https};
 pub use health_checks::CheckSign;
 pub use operation::{is_named_poll, operation};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
@@ -148,6 +148,7 @@ impl RequestReader {
             step: None,
             is_trial: false,
             drops_pass: false,
+            receipt: None,
             skip_ticket: false,
             is_script: false,
             relay: None,
@@ -172,12 +173,10 @@ impl RequestReader {
 
     /// Whether a rule may give a request to this host an effect on its session.
     pub fn has_steps(&self, host: &str) -> bool {
-        let name = host.split(':').next().unwrap_or_default();
-        let mut rules = self.rules.iter().filter(|it| {
-            it.host
-                .as_ref()
-                .is_none_or(|it| it.eq_ignore_ascii_case(name.trim_end_matches('.')))
-        });
+        let mut rules = self
+            .rules
+            .iter()
+            .filter(|it| rules::is_at_host(it.host.as_deref(), host));
         rules.any(|it| {
             matches!(
                 it.action,
@@ -226,6 +225,12 @@ impl RequestReader {
             || wanted.logout_sign.is_some()
                 && wanted.kind != RequestKind::Other
                 && !wanted.is_cross_site;
+        if wanted.kind == RequestKind::Form {
+            wanted.receipt = self
+                .cookies
+                .receipt(headers, user.over_https)
+                .map(|it| it.number);
+        }
         user.drops_pass = logs_out && user.pass.is_some();
         user.class = self.class_at(target.host, &wanted.path);
         user.skip_cookie |= wanted.is_speculation;

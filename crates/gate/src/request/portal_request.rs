@@ -57,6 +57,9 @@ pub struct PortalRequest {
     /// Whether a computer's next user could begin with the request: a page that is opened by its
     /// address, or a form that may be a login.
     pub is_by_user: bool,
+    /// For a form: the receipt of the last late form whose answer the browser has got.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<u64>,
     /// Whether the browser makes the request on speculation.
     #[serde(skip)]
     pub is_speculation: bool,
@@ -128,6 +131,7 @@ impl PortalRequest {
             operation: None,
             sent: None,
             tabs: None,
+            receipt: None,
             is_browser: is_browser(headers),
             robot: Robot::of(headers),
             is_by_user: opens_page && !is_cross_site && is_typed(headers),

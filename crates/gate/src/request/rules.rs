@@ -22,6 +22,16 @@ pub struct Target<'a> {
     pub content: Content<'a>,
 }
 
+/// Whether a setting for this host, or for any, applies to the host of a request.
+pub fn is_at_host(wanted: Option<&str>, host: &str) -> bool {
+    let name = host
+        .split(':')
+        .next()
+        .unwrap_or_default()
+        .trim_end_matches('.');
+    wanted.is_none_or(|it| it.eq_ignore_ascii_case(name))
+}
+
 impl Target<'_> {
     pub(super) fn path_and_query(&self) -> (&[u8], &[u8]) {
         let mut parts = self.uri.splitn(2, |byte| *byte == b'?');
@@ -43,14 +53,10 @@ impl Target<'_> {
             return None;
         }
         let path = plain_path(self.path_and_query().0);
-        let host = self.host.split(':').next().unwrap_or_default();
-        let host = host.trim_end_matches('.');
         let is_method = |method: &String| method.eq_ignore_ascii_case(self.method.as_str());
         let is_path = |wanted: &str| path.as_ref().is_some_and(|it| Rule::is_below(it, wanted));
         let applies = |rule: &&Rule| {
-            rule.host
-                .as_ref()
-                .is_none_or(|own| own.eq_ignore_ascii_case(host))
+            is_at_host(rule.host.as_deref(), self.host)
                 && rule.path.as_deref().is_none_or(is_path)
                 && (rule.query.as_ref())
                     .is_none_or(|it| self.has_query(it) || self.has_field(it, rule.action))

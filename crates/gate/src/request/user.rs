@@ -7,6 +7,7 @@ use client::tokens::Kind;
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
+use super::Receipt;
 use super::identity::Person;
 
 /// The user who makes a request, as far as its headers tell.
@@ -50,6 +51,9 @@ pub struct User {
     /// Whether the answer deletes the pass, to which the browser's next user has no right.
     #[serde(skip)]
     pub drops_pass: bool,
+    /// The receipt that the answer brings, for a late form.
+    #[serde(skip)]
+    pub receipt: Option<Receipt>,
     /// Whether the answer may set a seat, but no ticket.
     #[serde(skip)]
     pub skip_ticket: bool,

@@ -33,7 +33,7 @@ pub struct StatusBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 127)]
     token: Option<String>,
-    /// Users of the same class who are ahead, at all gates of the region.
+    /// Users who are ahead, at all gates of the region.
     #[serde(skip_serializing_if = "Option::is_none")]
     ahead: Option<u64>,
     /// Estimated wait.

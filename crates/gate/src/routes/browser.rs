@@ -18,7 +18,7 @@ use super::link;
 use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
-use crate::page::{Banner, RefusedCode, SESSION_JS, StatusText};
+use crate::page::{Banner, CodeForm, SESSION_JS, StatusText};
 use crate::request::{User, accepted_languages, host, is_cross_origin, is_office, is_speculation};
 use crate::responses::{
     ENTER_PATH, enter_queue, no_store, open_in_browser, refuse_speculation, repeat_request,
@@ -99,9 +99,7 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
                 .is_some_and(|it| it.queue.has_passes)
         };
         status.pass_form.take_if(|_| knows_none());
-        if let (Some(form), Some(name)) = (&mut status.pass_form, &parameters.code) {
-            *form = PassForm::from_name(name);
-        }
+
         if user.is_trial {
             status.ask_in_s = Some(TRIAL_WAIT_S);
         }
@@ -259,15 +257,15 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     let answer = link::ask(&room, to, &mut user, Question::Leave)
         .await
         .answer;
+    let left = answer.is_gone().then(|| ("left", answer.state_name()));
+    let mut response = parameters.see_other(SESSION_PATH, left);
     if to.starts_with(TO_PORTAL) {
-        let left = answer.is_gone().then(|| ("left", answer.state_name()));
-        return parameters.see_other(SESSION_PATH, left);
+        return response;
     }
-    if !answer.is_gone() {
+    if left.is_none() {
         // The gate can't give it up right now. The page of the session says why, and has the same button.
-        return room.unless_unsure(see_other(SESSION_PATH), &user, &parts.headers);
+        return room.unless_unsure(response, &user, &parts.headers);
     }
-    let mut response = see_other(&format!("{SESSION_PATH}?left={}", answer.state_name()));
     room.delete_cookie(&mut response, &user);
     response
 }
@@ -323,13 +321,27 @@ async fn take_pass(
     form: Bytes,
 ) -> Response {
     let parameters = Parameters::read(&parts, &form);
-    if parameters.code.is_none() && parts.method == Method::GET {
-        return room.pass_page(&parts.headers, None, None);
-    }
     let user = room.user(&parts);
     let code = parameters.code.as_deref().unwrap_or_default();
     // Without a link, such a user has no waiting page yet, and only their portal can name them.
     let is_linked = parameters.to().starts_with(TO_PORTAL);
+    let has_ticket = user.tokens.first().and_then(|it| Kind::of(it)) == Some(Kind::Ticket);
+    let page = |why| {
+        let (to, may_wait) = (parameters.to(), has_ticket || is_linked);
+        room.pass_page(
+            &parts.headers,
+            parameters.lang.as_deref(),
+            CodeForm {
+                why,
+                code,
+                to,
+                may_wait,
+            },
+        )
+    };
+    if parameters.code.is_none() && parts.method == Method::GET {
+        return page(PassForm::Field);
+    }
     let portal = room
         .portal_apart(&parts.headers)
         .or(user.relay.map(|_| ""))
@@ -354,7 +366,7 @@ async fn take_pass(
         room.set_cookie(&mut response, &Answer::Invitation(None), &user);
         return response;
     }
-    let has_ticket = user.tokens.first().and_then(|it| Kind::of(it)) == Some(Kind::Ticket);
+    room.region.takes_users().await;
     match room.admission.take_pass(code, &user).await {
         Ok((proof, max_age_s)) => {
             let mut response = go_on();
@@ -365,21 +377,7 @@ async fn take_pass(
             }
             response
         }
-        // The waiting page would send a user on without a word if the portal has room. One who has a
-        // ticket must go on polling there.
-        Err(why) if portal.is_some() || why != PassForm::Wrong && !has_ticket => {
-            let language = parameters.lang.as_deref();
-            room.pass_page(
-                &parts.headers,
-                language,
-                Some(RefusedCode {
-                    why,
-                    code,
-                    to: parameters.to(),
-                }),
-            )
-        }
-        Err(why) => parameters.see_other(ENTER_PATH, Some(("code", &why.name()))),
+        Err(why) => page(why),
     }
 }
 

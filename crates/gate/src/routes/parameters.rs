@@ -25,7 +25,7 @@ pub struct Parameters {
     pub work: Option<String>,
     /// State after the user has left: `over` or `lost`.
     pub left: Option<String>,
-    /// Code of a pass. On the waiting page: the name of a [`PassForm`](crate::PassForm).
+    /// Code of a pass.
     pub code: Option<String>,
     /// When the gate set a cookie to see whether the browser keeps it, in seconds since 1970.
     pub tried: Option<String>,

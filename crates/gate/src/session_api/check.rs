@@ -6,9 +6,9 @@ use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{Request, StatusCode, Uri};
 use axum::response::{Html, IntoResponse as _, Response};
-use client::tokens::{Kind, TOKEN_LIFE_S};
+use client::tokens::{Kind, TOKEN_LIFE_S, unverified_id};
 use client::{FrontEnd, UserKey};
-use front_end::queue::Step;
+use front_end::queue::{JUST_IN_S, Step};
 use tonic::Status;
 use tower::ServiceExt as _;
 
@@ -17,9 +17,10 @@ use super::portals::Caller;
 use super::proof::Proof;
 use super::relay;
 use super::v1::{CheckRequest, CheckResponse};
-use crate::admission::{Activity, Answer, Question, Reply};
+use crate::admission::{Activity, Answer, Decision, Question, Reply};
 use crate::config::Action;
 use crate::metrics::EntryPoint;
+use crate::page::Submission;
 use crate::request::{Content, PortalRequest, Relay, RequestKind, Target, User, host, peer};
 use crate::responses::{self, no_store, refuse_speculation, see_other, set_retry_after};
 use crate::routes::link::Link;
@@ -28,8 +29,6 @@ use crate::user_status::{State, UserStatus};
 /// Longest time for which a user passes without a call, in seconds. A logout on another device
 /// goes unnoticed for as long.
 const MAX_CACHE_S: u32 = 15;
-/// Time for late work, from the first refusal after a session, in seconds.
-const LATE_S: u32 = 600;
 const MAX_SESSION_BYTES: usize = 256;
 /// For a form whose waiting page is on another host. After a redirect, the browser would forget it.
 const KEPT_PAGE: &str = include_str!("../../templates/kept.html");
@@ -61,13 +60,22 @@ impl Calls {
         let key = is_named.then(|| key(|| "user".into(), &request.user));
         let names = (&*request.user, &*request.session);
         let last = caller.signer.open(names, &request.proof, request.unix_s);
-        let turn = caller.turn.try_acquire().ok();
-        let turn = turn.filter(|_| !request.uri.is_empty());
+        let last = last.unwrap_or_default();
+        // A user who is in would only keep a newcomer from the turn.
+        let both = self
+            .room
+            .admission
+            .front_end()
+            .zip(unverified_id(&last.token));
+        let is_in = both.is_some_and(|(it, id)| it.shared().is_let_in(id));
+        let turn = (!is_in && !request.uri.is_empty())
+            .then(|| caller.turn.try_acquire().ok())
+            .flatten();
         let call = Call {
             caller,
             request: &request,
             head: relay::head(&request)?,
-            last: last.unwrap_or_default(),
+            last,
             may_wait: waits || turn.is_some(),
         };
         match (relay::own_page(&request), key.transpose()?) {
@@ -146,7 +154,15 @@ impl Calls {
             None => Question::Arrive,
         };
         let begins = !matches!(question, Question::Check(_));
-        let mut reply = self.ask(front_end, &mut user, question.clone()).await?;
+        let asked = self.ask(front_end, &mut user, question.clone());
+        let mut reply = match room
+            .admission
+            .unless_sent_again(Some(&request.user), &wanted, asked)
+            .await
+        {
+            Ok(reply) => reply?,
+            Err(refusal) => Decision::from(refusal).into(),
+        };
         let is_ending = reply.answer.state_name() == State::Ending.name();
         if begins && is_ending && wanted.kind != RequestKind::Other {
             // A limit takes effect at the next page, unless that answers a form.
@@ -259,7 +275,12 @@ impl Calls {
         let home = format!("{}/", call.request.base);
         if self.public_url.is_empty() {
             let to = link.way_back(front_end, &home)?;
-            return Some(room.keep_form(answer, (user, wanted), &to, &call.head.headers));
+            return Some(room.keep_form(
+                Submission::kept(wanted),
+                (answer, user),
+                &to,
+                &call.head.headers,
+            ));
         }
         let url = format!("{}{}", self.public_url, link.page(front_end, &home)?);
         let page = KEPT_PAGE.replace("{url}", &url.replace('&', "&amp;"));
@@ -293,7 +314,7 @@ impl Call<'_> {
     /// otherwise, and their ticket may be another one's.
     fn late_until_s(&self) -> u32 {
         match Kind::of(&self.last.token) {
-            Some(Kind::Seat) => self.request.unix_s.saturating_add(LATE_S),
+            Some(Kind::Seat) => self.request.unix_s.saturating_add(JUST_IN_S),
             _ => self.last.late_until_s,
         }
     }

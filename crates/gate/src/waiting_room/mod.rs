@@ -1,6 +1,7 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
 mod balancer;
+mod forms;
 mod inspection;
 mod polled_paths;
 mod scripts;
@@ -29,14 +30,14 @@ use crate::admission::{
 use crate::config::{Action, Config};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::newcomers::Newcomers;
-use crate::page::{Page, Submission, Unanswered};
+use crate::page::{CodeForm, Page, Submission, Unanswered};
 use crate::path_log::{PathLog, cure_for_server, path_of_server};
 use crate::problems::Level::Warning;
 use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
 use crate::request::{
-    PortalRequest, RequestKind, RequestReader, Target, User, X_FORWARDED_HOST, accepted_languages,
-    across_sites, has_browser_name, host, is_office, only_over_https, peer,
+    Outcome, PortalRequest, Receipt, RequestKind, RequestReader, Target, User, X_FORWARDED_HOST,
+    accepted_languages, across_sites, has_browser_name, host, is_office, only_over_https, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
 use crate::routes::browser::POLL_PATH;
@@ -44,6 +45,8 @@ use crate::server::HangUp;
 use crate::trials::Trials;
 use crate::user_status::{State, UserStatus};
 use polled_paths::PolledPaths;
+
+pub use forms::outcome_of;
 
 /// Everything that the endpoints share.
 #[derive(Debug)]
@@ -156,31 +159,6 @@ impl WaitingRoom {
         (is_here && page != portal).then(|| portal.trim_end_matches('/'))
     }
 
-    /// Returns the page that keeps a form until its user's turn. It polls for the user of `to`.
-    pub fn keep_form(
-        &self,
-        answer: &Answer,
-        (user, wanted): (&User, &PortalRequest),
-        to: &str,
-        headers: &HeaderMap,
-    ) -> Response {
-        let kept = match wanted.is_same_origin {
-            true if wanted.is_work => Submission::Kept,
-            true => Submission::KeptForUser,
-            false => Submission::KeptFromElsewhere,
-        };
-        let joining = Self::joining();
-        let status = match answer {
-            Answer::Status(status, _) if !answer.is_gone() => status,
-            _ => &joining,
-        };
-        let page = self.page.load();
-        let language = page.language(None, accepted_languages(headers));
-        let reference = answer.id_of(user).map(Reference::of);
-        let html = page.html(reference, Some(kept), status, language, to);
-        self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
-    }
-
     /// Reads a request to the portal: who makes it, and for what.
     pub fn portal_request(
         &self,
@@ -239,6 +217,8 @@ impl WaitingRoom {
             if matches!(reply.basis, Basis::Session) {
                 self.admission.remember_seated(user, &reply.answer);
             }
+            let outcome = Outcome::Unknown;
+            user.receipt = reply.receipt.map(|number| Receipt { number, outcome });
         }
         self.note_decision(entry, user, wanted, &reply);
         if entry != EntryPoint::Proxy {
@@ -394,15 +374,20 @@ impl WaitingRoom {
                 let news = [
                     (is_logout, Submission::RefusedLogout),
                     (reply.is_logged_out, Submission::DeliveredLogout),
-                    (reply.is_delivered, Submission::Delivered),
                 ];
-                page(
-                    status,
-                    news.into_iter().find_map(|(is_so, it)| is_so.then_some(it)),
-                )
+                let news = news.into_iter().find_map(|(is_so, it)| is_so.then_some(it));
+                let of_form = || {
+                    reply
+                        .is_delivered
+                        .then(|| self.news_of_form(user, headers))?
+                };
+                page(status, news.or_else(of_form))
             }
             // No redirect: the browser keeps the form for as long as it shows the answer to it.
-            (RequestKind::Form, answer) => self.keep_form(answer, (user, wanted), path, headers),
+            (RequestKind::Form, answer) => match reply.receipt {
+                Some(number) => self.keep_doubtful_form(number, (answer, user), path, headers),
+                None => self.keep_form(Submission::kept(wanted), (answer, user), path, headers),
+            },
         };
         // Only a request for a page is certain to contain the cookie if there is one. After other requests, an
         // invitation could replace the user's ticket or seat.
@@ -482,16 +467,16 @@ impl WaitingRoom {
         self.page_response(code, None, page.outage(request, idle_s, language))
     }
 
-    /// Returns the page to which the link of a pass leads.
+    /// Returns the page on which a user gives the code of a pass.
     pub fn pass_page(
         &self,
         headers: &HeaderMap,
         language: Option<&str>,
-        refused: Option<crate::page::RefusedCode<'_>>,
+        form: CodeForm<'_>,
     ) -> Response {
         let page = self.page.load();
         let language = page.language(language, accepted_languages(headers));
-        self.page_response(StatusCode::OK, None, page.pass(language, refused))
+        self.page_response(StatusCode::OK, None, page.pass(language, form))
     }
 
     fn page_response(&self, code: StatusCode, ask_in_s: Option<u32>, html: String) -> Response {
@@ -526,6 +511,9 @@ impl WaitingRoom {
             }
             Answer::Status(_, TokenChange::Replace { token, max_age_s }) => {
                 cookies.set(token, *max_age_s, user.over_https)
+            }
+            Answer::Status(_, TokenChange::Keep) if let Some(receipt) = user.receipt => {
+                cookies.set_receipt(receipt, user.over_https)
             }
             // A trial checks at each step that a new cookie would arrive.
             Answer::Status(_, TokenChange::Keep) if user.is_trial => {

@@ -55,12 +55,31 @@ impl Admission {
             && !answer.is_in()
             && let Some(front_end) = self.front_end.get()
             && let Some(ticket) = answer.new_token().or(shown.as_ref())
-            && let Some(seat) = self.lender.await_entry(front_end, ticket, deadline).await
+            && let Some(seat) = self.await_seat(front_end, ticket, deadline).await
         {
             return self.statuses.for_queue_answer(seat, None);
         }
         // An unseen place ends here, so the user stands as before.
         unseen.map_or(answer, |(_place, before)| before.into_answer())
+    }
+
+    async fn await_seat(
+        &self,
+        front_end: &FrontEnd,
+        ticket: &str,
+        deadline: Instant,
+    ) -> Option<QueueAnswer> {
+        let entry = |is_first| {
+            self.lender
+                .await_entry(front_end, ticket, deadline, is_first)
+        };
+        match entry(true).await? {
+            QueueAnswer::Checking => {
+                self.spread_seat(front_end, ticket).await;
+                entry(false).await
+            }
+            seat => Some(seat),
+        }
     }
 
     fn arrive(&self, user: &User, found: Found) -> Answer {

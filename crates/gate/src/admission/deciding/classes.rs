@@ -5,7 +5,7 @@ use client::tokens::PassCode;
 use client::{FrontEnd, QueueAnswer, clock};
 
 use super::lessons::Seat;
-use crate::admission::{Admission, retry_while};
+use crate::admission::Admission;
 use crate::problems::Level::Warning;
 use crate::request::User;
 use crate::user_status::PassForm;
@@ -14,8 +14,7 @@ impl Admission {
     /// Lets a user take the pass or the lesson's seat with this code. Returns the proof for the
     /// user's browser and for how many seconds it is valid, or else what to tell the user.
     pub async fn take_pass(&self, code: &str, user: &User) -> Result<(String, u32), PassForm> {
-        let front_end = retry_while(Option::is_none, || self.front_end.get()).await;
-        let front_end = front_end.ok_or(PassForm::Wrong)?;
+        let front_end = self.front_end.get().ok_or(PassForm::Unchecked)?;
         let shared = front_end.shared();
         if let Some(taken) = shared.take_pass(clock::unix_s(), code, user.pass.as_deref()) {
             return Ok(taken);
@@ -28,11 +27,8 @@ impl Admission {
     /// Returns the class that a user's pass, portal or login gives them now; `None` to leave it as
     /// it is.
     pub(in crate::admission) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
-        let proof = user.pass.as_ref();
-        let pass = proof.and_then(|proof| front_end.shared().pass_class(clock::unix_s(), proof));
-        let pass = pass.or_else(|| Some(Seat::of(front_end, user)?.class));
         let by_portal = || user.key.and(user.class.clone());
-        pass.or_else(by_portal).or_else(|| {
+        pass_class(front_end, user).or_else(by_portal).or_else(|| {
             let person = user.person.as_ref()?;
             let first = person.class.as_ref()?;
             let best = front_end
@@ -92,4 +88,12 @@ impl Admission {
             None => shared.add(now, &class, |gate, it| gate.arrive(now, it, invitation)),
         }
     }
+}
+
+/// Returns the class that a user's pass or lesson gives them now.
+pub(super) fn pass_class(front_end: &FrontEnd, user: &User) -> Option<String> {
+    let pass = front_end
+        .shared()
+        .pass_class(clock::unix_s(), user.pass.as_ref()?);
+    pass.or_else(|| Some(Seat::of(front_end, user)?.class))
 }

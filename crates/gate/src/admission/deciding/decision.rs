@@ -151,7 +151,10 @@ impl Admission {
             }
             // Boxed, so that the requests of seated users don't carry its large state.
             (found, Some(front_end)) => {
-                Box::pin(self.without_seat(front_end, user, wanted, found, deadline)).await
+                let token = user.tokens.first().map(String::as_str);
+                let decision = self.without_seat(front_end, user, wanted, found, deadline);
+                let decision = Box::pin(self.unless_sent_again(token, wanted, decision)).await;
+                decision.unwrap_or_else(Decision::from)
             }
             (_, None) => self.unreachable().into(),
         };
@@ -225,7 +228,13 @@ impl Admission {
         // An app can't press the button that joins the queue.
         let is_app =
             user.credential.is_some() && wanted.kind == RequestKind::Other && !user.is_script;
+        // As a newcomer, its user would spend the form's whole wait behind those who came since.
+        let is_late_form = may_begin
+            && wanted.kind == RequestKind::Form
+            && self.may_submit_late(user, wanted)
+            && !front_end.shared().inspect(|it| it.gate.queue.is_open());
         let answer = match found {
+            _ if is_late_form => found.into_answer(),
             Found::Place(..) if may_begin => self.enter(user, found, deadline).await,
             Found::Gone(..) | Found::Invitation(..) if may_begin && (has_room || is_app) => {
                 let answer = self.enter(user, found, deadline).await;

@@ -24,11 +24,15 @@ impl Admission {
         deadline: Instant,
     ) -> Option<Borrowed> {
         let seat = &self.late_seat(user, wanted)?;
+        if self.missed_receipt(user, wanted).is_some() {
+            return None;
+        }
         self.hints.take(Hint::Delivered { seat });
         let slot = self.lender.lend_late(front_end, seat, deadline).await?;
         self.hints.take(Hint::Repeats { seat });
         if wanted.kind == RequestKind::Form {
             self.hints.set(Hint::Delivered { seat }, 1);
+            self.issue_receipt(user, wanted);
         }
         Some(slot)
     }
@@ -76,8 +80,7 @@ impl Admission {
         repeats < MAX_REPEATS
     }
 
-    /// Whether the user has yet to learn that their form reached the portal after the session's
-    /// end.
+    /// Whether the user has yet to learn that their form went to the portal after the session's end.
     pub(in crate::admission) fn take_delivery(&self, user: &User) -> bool {
         let seat = self.last_seat(user);
         seat.is_some_and(|seat| self.hints.take(Hint::Delivered { seat: &seat }).is_some())

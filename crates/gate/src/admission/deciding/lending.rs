@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 /// Longest time for which a request waits for a slot. Proxies wait 5 s for the gate's answer.
 pub const HOLD: Duration = Duration::from_secs(4);
-const LOOK_EVERY: Duration = Duration::from_millis(25);
+
 /// Maximum number of held requests, for users with a token and for strangers each.
 const MAX_HELD: usize = 512;
 /// Time for a seat's cookie to come back: always, and longer while no request lacks a loan.
@@ -74,7 +74,7 @@ impl Lender {
                 seat => Break(seat),
             }
         };
-        let seat = hold(&self.held_strangers, deadline, look).await??;
+        let seat = hold(front_end, &self.held_strangers, deadline, look).await??;
         // The portal may send the browser to a login elsewhere, for longer than the loan lasts.
         if let Some(loan) = loan.as_mut().filter(|_| awaits_cookie) {
             loan.keep_arrival();
@@ -92,19 +92,21 @@ impl Lender {
     ) -> Option<Borrowed> {
         let mut loan = Loan::late(front_end.shared(), seat)?;
         let look = || loan.seat().map_or(Continue(()), Break);
-        hold(&self.held_users, deadline, look).await?;
+        hold(front_end, &self.held_users, deadline, look).await?;
         Some(Borrowed {
             loan: Some(loan),
             shortage: None,
         })
     }
 
-    /// Returns the seat of a waiting user, if they are in within moments.
+    /// Returns the seat of a waiting user, if they are in within moments. A new seat reads
+    /// "checking" until the other gates have it.
     pub async fn await_entry(
         &self,
         front_end: &FrontEnd,
         ticket: &str,
         deadline: Instant,
+        stops_at_checking: bool,
     ) -> Option<QueueAnswer> {
         let id = client::tokens::unverified_id(ticket)?;
         let look = || match front_end
@@ -112,26 +114,32 @@ impl Lender {
             .with(|it, now| it.queue.expect_entry(now, id))
             .then(|| front_end.poll(ticket))
         {
-            // A new seat reads "checking" until the other gates have it.
-            Some(Ok(QueueAnswer::Waiting { .. } | QueueAnswer::Checking)) => Continue(()),
+            Some(Ok(QueueAnswer::Waiting { .. })) => Continue(()),
+            Some(Ok(QueueAnswer::Checking)) if !stops_at_checking => Continue(()),
             answer => Break(answer.and_then(Result::ok)),
         };
-        hold(&self.held_users, deadline, look).await?
+        hold(front_end, &self.held_users, deadline, look).await?
     }
 }
 
-/// Looks again and again until `look` has a result; only once if too many requests are held.
+/// Looks after each step of the lease's task until `look` has a result; only once if too many requests are held.
 async fn hold<T>(
+    front_end: &FrontEnd,
     held: &Semaphore,
     deadline: Instant,
     mut look: impl FnMut() -> ControlFlow<T>,
 ) -> Option<T> {
-    let permit = held.try_acquire();
+    let (shared, permit) = (front_end.shared(), held.try_acquire());
+    let mut is_first = true;
     loop {
+        let advanced = shared.has_advanced.notified();
         match look() {
             Break(result) => return Some(result),
             Continue(()) if permit.is_err() || Instant::now() >= deadline => return None,
-            Continue(()) => sleep(LOOK_EVERY).await,
+            Continue(()) if std::mem::take(&mut is_first) => shared.hurry(),
+            Continue(()) => {
+                drop(timeout(deadline.saturating_duration_since(Instant::now()), advanced).await)
+            }
         }
     }
 }

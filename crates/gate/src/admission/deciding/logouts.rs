@@ -1,11 +1,14 @@
 //! Confirms a logout once it would outlast this gate.
 
+use std::pin::pin;
+
 use client::tokens::{TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer, clock};
-use front_end::gates::OVERDUE;
-use tokio::time::{Instant, sleep, timeout};
+use futures_util::future::select;
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
-use crate::admission::{Admission, CONFIRM_EVERY, retry_while};
+use crate::admission::{Admission, CONFIRM_WITHIN, retry_while};
 use crate::request::User;
 
 impl Admission {
@@ -13,7 +16,7 @@ impl Admission {
     pub(in crate::admission) async fn give_up(&self, front_end: &FrontEnd, token: &str) -> bool {
         let id = unverified_id(token).unwrap_or(0);
         let is_pending = |answer: &_| matches!(answer, Ok(QueueAnswer::Checking));
-        let has_left = match retry_while(is_pending, || front_end.poll(token)).await {
+        let has_left = match retry_while(front_end, is_pending, || front_end.poll(token)).await {
             Ok(QueueAnswer::Checking) => front_end.shared().with(|it, now| it.bury(now, id)),
             Ok(_) => front_end.leave(token).is_ok(),
             Err(TokenError::NotYet) => false,
@@ -37,25 +40,22 @@ impl Admission {
     pub async fn spread(&self, front_end: &FrontEnd, id: u64) -> bool {
         let (since, shared) = (clock::now(), front_end.shared());
         self.has_news.notify_waiters();
+        let mut is_first = true;
         loop {
-            let pulled = self.has_pulled.notified();
+            let [pulled, saved, advanced] =
+                [&self.has_pulled, &shared.has_saved, &shared.has_advanced].map(Notify::notified);
             if let Some(has) = shared.with(|gate, now| gate.has_spread(now, since, id)) {
                 return has;
             }
-            let _ = timeout(CONFIRM_EVERY, pulled).await;
+            // Among several gates, most logouts need only their pulls.
+            if std::mem::take(&mut is_first) && shared.with(|it, _| it.is_unsaved()) {
+                shared.hurry();
+            }
+            let _ = timeout(
+                CONFIRM_WITHIN,
+                select(pin!(pulled), select(pin!(saved), pin!(advanced))),
+            )
+            .await;
         }
-    }
-}
-
-/// While a gate is overdue, waits briefly for a renewal, which carries records around a cut.
-pub async fn around_cuts(front_end: &FrontEnd) {
-    let (began, shared) = (Instant::now(), front_end.shared());
-    let since = clock::now();
-    let is_renewed = || shared.with(|gate, _| gate.confirm_since(since));
-    while shared.with(|gate, now| gate.is_any_overdue(now))
-        && !is_renewed()
-        && began.elapsed() < OVERDUE
-    {
-        sleep(CONFIRM_EVERY).await;
     }
 }

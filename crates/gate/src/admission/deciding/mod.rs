@@ -19,6 +19,7 @@ pub mod overtime;
 pub mod page_polls;
 pub mod places;
 pub mod questions;
+mod repeated_forms;
 pub mod token_map;
 pub mod unseen_places;
 mod unused_tabs;

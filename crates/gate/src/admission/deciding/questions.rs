@@ -7,6 +7,7 @@ use client::{FrontEnd, clock};
 use front_end::gates::Gate;
 use serde::{Deserialize, Serialize};
 
+use super::classes::pass_class;
 use crate::admission::hints::Hint;
 use crate::admission::{Activity, Admission, Answer, Basis, Decision, around_cuts};
 use crate::config::Action;
@@ -58,7 +59,7 @@ pub struct Reply {
     pub basis: Basis,
     /// Set if a refused submission may still get a slot: whether its script should repeat it now.
     pub repeats_late: Option<bool>,
-    /// Whether the user has yet to learn that their form reached the portal after their session.
+    /// Whether the user has yet to learn that their form went to the portal after their session.
     pub is_delivered: bool,
     /// The same for their logout. For a form: whether it follows a logout, and so is a login.
     pub is_logged_out: bool,
@@ -70,6 +71,9 @@ pub struct Reply {
     pub covered_s: u64,
     /// For a user with a key who isn't in: whether they have just been.
     pub was_just_in: Option<bool>,
+    /// The receipt for a late form: for this one if it passes, else for an earlier one like it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<u64>,
 }
 
 /// The place of a person or an app at this very gate. The best one is the least.
@@ -108,6 +112,7 @@ impl From<Decision> for Reply {
             is_new_place: false,
             covered_s: 0,
             was_just_in: None,
+            receipt: None,
         }
     }
 }
@@ -145,6 +150,19 @@ impl Admission {
                 (RequestKind::Form, _) => reply.is_logged_out = self.is_next_login(user, wanted),
                 _ => {}
             }
+        }
+        if let Question::Explain(wanted) | Question::Decide { wanted, .. } = question
+            && (matches!(reply.basis, Basis::Loan(_)) || !reply.answer.is_in())
+        {
+            reply.receipt = self.missed_receipt(user, wanted);
+        }
+        if let Answer::Status(status, _) = &mut reply.answer
+            && status.state.is_queued_here()
+        {
+            status.has_pass = self
+                .front_end()
+                .and_then(|it| pass_class(it, user))
+                .is_some();
         }
         if user.pass.is_some() && reply.answer.is_in() && !matches!(reply.basis, Basis::Bypass) {
             self.note_entry(user);

@@ -16,6 +16,8 @@ const MIN_PAUSE_S: u32 = 2;
 const MAX_PAUSE_S: u32 = 60;
 /// Pause of a user who isn't at the front and whose wait can't be estimated, in seconds.
 const UNKNOWN_WAIT_PAUSE_S: u32 = 10;
+/// Longest pause of a user who waits for an opening, unless polls are booked out, in seconds.
+const SHUT_PAUSE_S: u32 = 5;
 /// Polls within the estimated wait.
 const POLLS_PER_WAIT: u32 = 10;
 /// Shares of the poll budget, in quarters: for all users, and reserved for those whose turn is near.
@@ -115,10 +117,11 @@ impl PollSchedule {
         self.whole_s(pause.min(half_wait.max(delay.as_secs_f64())))
     }
 
-    /// Returns the pause of a user who waits for the region to open, in seconds. `left_s` is the time until then.
+    /// Returns the pause of a user who waits for the region to open, in seconds. `left_s` is the time
+    /// until then, which an operator may change at any moment.
     pub fn pause_before_opening_s(&self, left_s: Option<u32>, now: Duration, random: f64) -> u32 {
-        let usual_s = left_s.map_or(UNKNOWN_WAIT_PAUSE_S, |left| left / POLLS_PER_WAIT);
-        self.pause_s(usual_s.clamp(MIN_PAUSE_S, MAX_PAUSE_S), now, random)
+        let usual_s = left_s.map_or(SHUT_PAUSE_S, |left| left / POLLS_PER_WAIT);
+        self.pause_s(usual_s.clamp(MIN_PAUSE_S, SHUT_PAUSE_S), now, random)
     }
 
     /// Returns the pause of a user whose turn the region's rate decides, in seconds. If the first
