@@ -67,6 +67,7 @@ async function afterSession(portalAnswer, steps, beforeTheEnd) {
   await pause(1_200);
   await steps({ page, tap, inside, next });
   await Promise.all([inside.leave(), next.leave()]);
+  if (await page.isVisible('[data-state=over]')) await page.tap('form button');
   await page.waitForSelector('#portal');
   await context.request.post(`${BASE}/preau/leave`);
   await context.close();

@@ -59,6 +59,7 @@ function keepClear(banner) {
     var modal = 'dialog:modal';
     try {
       home = (document.activeElement || home).closest(modal) || document.querySelector(modal) || home;
+    // eslint-disable-next-line no-unused-vars -- they need the binding too
     } catch (old) {
       // Old browsers know no such selector.
     }
