@@ -90,6 +90,8 @@ async function readBanner(page) {
 async function sendAgain({ page, next }) {
   await page.waitForSelector('#kept:text("Nous ne savons pas")');
   await next.seated();
+  await page.reload();
+  await page.waitForSelector('#kept:text("Nous ne savons pas")');
   await next.leave();
   await page.waitForSelector('#send:visible');
   await look(page, `${WAY}-in-doubt`, 'html');

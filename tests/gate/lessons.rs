@@ -66,7 +66,7 @@ async fn seats_go_to_the_pupils_of_their_lesson_alone_and_once_to_each() {
         newcomer(ports[0]).await,
     ];
     until("the gate knows of lessons", async || {
-        others[0].clone().open(PAGE).await.contains("code=")
+        others[0].clone().open(PAGE).await.contains("id=\"pass\"")
     })
     .await;
     let page = follow(&mut others[0], &tomorrow).await;

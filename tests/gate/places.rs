@@ -96,7 +96,7 @@ async fn requests_without_the_cookie_do_not_take_a_users_place() {
     left.queue().await;
     let lost = left.token.clone().unwrap();
     let answer = post(&mut left, "/preau/leave", FORM).await;
-    assert_eq!(answer.header("location"), "/preau/session?left=lost");
+    assert_eq!(answer.header("location"), "/preau/session?to=%2F&left=lost");
     assert_eq!(
         (answer.set_cookies(COOKIE_NAME), &left.token),
         (vec![String::new()], &None)
@@ -195,7 +195,7 @@ async fn users_of_another_gate_can_leave_and_are_told_of_a_pause() {
         to.contains("left=").then_some(to.clone()).ok_or(to)
     })
     .await;
-    assert_eq!(answer, "/preau/session?left=lost");
+    assert_eq!(answer, "/preau/session?to=%2F&left=lost");
     eventually("empty queues", || async {
         let mut waiting = Vec::new();
         for port in ports {

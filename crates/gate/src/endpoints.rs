@@ -17,6 +17,7 @@ use tower::ServiceExt as _;
 
 use crate::admission::{Answer, Basis, Reply};
 use crate::metrics::EntryPoint;
+use crate::page::Submission;
 use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
 use crate::request::{
@@ -186,13 +187,19 @@ async fn pass_on(
         basis,
     };
     let mut response = proxy.send(admitted, (parts, body), downstream).await;
-    if let Some((number, user, path, headers)) = late_form.map(|it| *it) {
+    if let Some((number, mut user, path, headers)) = late_form.map(|it| *it) {
         let outcome = outcome_of(&response);
         if outcome == Outcome::Unknown {
             let has_no_place = Answer::Invitation(None);
-            return room.keep_doubtful_form(number, (&has_no_place, &user), &path, &headers);
+            return room.keep_form(
+                Submission::KeptInDoubt,
+                (&has_no_place, &user),
+                &path,
+                &headers,
+            );
         }
-        cookie = room.receipt_cookie(Receipt { number, outcome }, &user);
+        user.receipt = Some(Receipt { number, outcome });
+        cookie = room.cookie(&answer, &user);
     }
     if let Some(cookie) = cookie {
         make_private(response.headers_mut());

@@ -96,9 +96,12 @@ impl Charts {
                     line("attente annoncée", "announced wait", BLUE, |m| {
                         wait(m, m.told_s)
                     }),
-                    line("attente réelle", "real wait", ORANGE, |m| {
-                        wait(m, m.waited_s)
-                    }),
+                    line(
+                        "attente réelle, à 1 min près",
+                        "real wait, within 1 min",
+                        ORANGE,
+                        |m| wait(m, m.waited_s),
+                    ),
                 ],
             )?,
         })

@@ -55,7 +55,7 @@ pub struct Place {
     /// The user's class, by its position in the pool's rules.
     pub class: u8,
     /// Waiting users of the same class who arrived in an earlier second, and all those of classes
-    /// with a higher priority: at this front-end, and at the other gates if it is one.
+    /// with a higher priority. A gate counts those at the other gates too.
     pub ahead: u64,
     /// Predicted wait; `None` while the forecast has too little to go on.
     pub wait: Option<Wait>,

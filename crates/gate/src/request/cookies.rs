@@ -28,7 +28,7 @@ pub struct Receipt {
     pub outcome: Outcome,
 }
 
-/// What has become of a late form.
+/// Fate of a late form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     /// Another proxy has carried the portal's answer.

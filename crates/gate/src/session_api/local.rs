@@ -64,7 +64,7 @@ struct Logout {
 /// A holder's request for the status.
 #[derive(Debug, Deserialize)]
 pub struct StatusRequest {
-    /// That of its last status.
+    /// Number of the last logout in its last status.
     last_logout: Option<u64>,
 }
 

@@ -1,14 +1,14 @@
 //! The answers to a form that comes without a session.
 
 use api::reference::Reference;
-use axum::http::header::{LOCATION, SET_COOKIE};
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::header::LOCATION;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 
 use super::WaitingRoom;
 use crate::admission::Answer;
 use crate::page::Submission;
-use crate::request::{Outcome, Receipt, User, accepted_languages, is_login_address};
+use crate::request::{Outcome, User, accepted_languages, is_login_address};
 
 impl WaitingRoom {
     /// Returns the page that keeps a form until its user's turn. It polls for the user of `to`.
@@ -31,27 +31,6 @@ impl WaitingRoom {
         self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
     }
 
-    /// Returns the page that keeps a form which the portal may have already.
-    pub fn keep_doubtful_form(
-        &self,
-        number: u64,
-        (answer, user): (&Answer, &User),
-        to: &str,
-        headers: &HeaderMap,
-    ) -> Response {
-        let mut page = self.keep_form(Submission::KeptInDoubt, (answer, user), to, headers);
-        // Its user has been told, so a reload sends it again.
-        let cookie = self.receipt_cookie(
-            Receipt {
-                number,
-                outcome: Outcome::Shown,
-            },
-            user,
-        );
-        page.headers_mut().extend(cookie.map(|it| (SET_COOKIE, it)));
-        page
-    }
-
     /// Returns what to say of a late form, on the page that its user has opened next.
     pub(super) fn news_of_form(&self, user: &User, headers: &HeaderMap) -> Option<Submission> {
         let receipt = self
@@ -64,12 +43,6 @@ impl WaitingRoom {
             Outcome::Accepted => Some(Submission::Delivered),
             Outcome::Shown => None,
         }
-    }
-
-    /// Returns the `Set-Cookie` header of a receipt.
-    pub fn receipt_cookie(&self, receipt: Receipt, user: &User) -> Option<HeaderValue> {
-        let cookies = &self.requests.load().cookies;
-        Self::for_browser(cookies.set_receipt(receipt, user.over_https), user)
     }
 }
 

@@ -384,10 +384,13 @@ impl WaitingRoom {
                 page(status, news.or_else(of_form))
             }
             // No redirect: the browser keeps the form for as long as it shows the answer to it.
-            (RequestKind::Form, answer) => match reply.receipt {
-                Some(number) => self.keep_doubtful_form(number, (answer, user), path, headers),
-                None => self.keep_form(Submission::kept(wanted), (answer, user), path, headers),
-            },
+            (RequestKind::Form, answer) => {
+                // The browser gets no receipt, so a reload before its user's turn sends nothing.
+                let kept = reply
+                    .receipt
+                    .map_or(Submission::kept(wanted), |_| Submission::KeptInDoubt);
+                self.keep_form(kept, (answer, user), path, headers)
+            }
         };
         // Only a request for a page is certain to contain the cookie if there is one. After other requests, an
         // invitation could replace the user's ticket or seat.

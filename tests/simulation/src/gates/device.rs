@@ -94,7 +94,7 @@ impl Device {
         }
         let answer = self.browse("POST", "/preau/leave", "/").await;
         let next = answer.and_then(|(_, answer)| answer.headers().get("location").cloned());
-        next.is_some_and(|it| it.as_bytes().starts_with(b"/preau/session?left="))
+        next.is_some_and(|it| it.to_str().is_ok_and(|it| it.contains("&left=")))
     }
 
     fn seen(&self, gate: usize, is_in: bool, state: impl ToString) -> Seen {

@@ -228,7 +228,7 @@ impl Admission {
         // An app can't press the button that joins the queue.
         let is_app =
             user.credential.is_some() && wanted.kind == RequestKind::Other && !user.is_script;
-        // As a newcomer, its user would spend the form's whole wait behind those who came since.
+        // A new place would spend the form's whole wait behind the users who came since.
         let is_late_form = may_begin
             && wanted.kind == RequestKind::Form
             && self.may_submit_late(user, wanted)

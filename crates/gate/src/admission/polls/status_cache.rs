@@ -40,6 +40,8 @@ pub struct CachedStatus {
     pub held: u64,
     /// The time between two of this gate's new users, if the region has a rate.
     pub pace: Option<Duration>,
+    /// Time for which a user is warned of a session's end, in seconds; 0 without a limit.
+    pub warning_s: u32,
     cached_at: Instant,
     /// When the coordinator last answered.
     connected_at: Instant,
@@ -77,6 +79,9 @@ impl StatusCache {
         let peers = front_end.shared().peers();
         let reachable = peers.iter().filter(|peer| peer.is_reachable).count();
         status.peers = (reachable as u64, (peers.len() - reachable) as u64);
+        status.warning_s = front_end
+            .shared()
+            .inspect(|it| it.rules.session.with_defaults().warning_s);
         status.held = front_end.shared().inspect(|it| it.gate.held());
         status.pace = front_end.shared().inspect(|it| it.gate.queue.pace());
         *self.latest.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(status));
@@ -122,6 +127,7 @@ impl CachedStatus {
             peers: (0, 0),
             held: 0,
             pace: None,
+            warning_s: 0,
             cached_at: now,
             connected_at,
             leased_until,

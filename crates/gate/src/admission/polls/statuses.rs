@@ -145,11 +145,18 @@ impl Statuses {
     }
 
     fn seated(&self, session: Session) -> UserStatus {
+        let cached = self.cache.get();
+        // A user who begins to wait can start the warning, and the page must poll within it.
+        let warning_s = cached.as_ref().map(|it| it.warning_s).filter(|&it| it > 0);
+        let seated_s = warning_s.map_or(SEATED_PAUSE_S, |it| it / 2);
         let (state, pause_s) = match session.notice {
             true => (State::Ending, ENDING_PAUSE_S),
-            false => (State::Seated, SEATED_PAUSE_S),
+            false => (
+                State::Seated,
+                seated_s.clamp(ENDING_PAUSE_S, SEATED_PAUSE_S),
+            ),
         };
-        let now_s = self.cache.get().map(|cached| cached.cluster_second());
+        let now_s = cached.map(|cached| cached.cluster_second());
         let ends_and_now = session.ends_s.zip(now_s);
         UserStatus {
             ask_in_s: Some(pause_s),

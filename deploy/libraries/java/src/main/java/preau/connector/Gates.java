@@ -98,8 +98,9 @@ public final class Gates {
     command.command(program.isEmpty() ? "preau" : program, "gate", "attach", "--output=json");
     try {
       Process process = command.start();
-      process.onExit().completeOnTimeout(process, ATTACH_WITHIN_S, TimeUnit.SECONDS)
-          .thenAccept(it -> it.toHandle().destroyForcibly());
+      Future<?> watch =
+          timer.schedule(process.toHandle()::destroyForcibly, ATTACH_WITHIN_S, TimeUnit.SECONDS);
+      process.onExit().thenRun(() -> watch.cancel(false));
       process.getOutputStream().close();
       String found = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
       String why = new String(process.getErrorStream().readAllBytes(), StandardCharsets.UTF_8);
