@@ -51,7 +51,7 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
 
     let mut typing = User::new(site.gate(0).port);
     typing.open("/cours").await;
-    assert!(!typing.open(PAGE).await.contains("code="));
+    assert!(!typing.open(PAGE).await.contains("id=\"pass\""));
     let add = "pass add exam --class teachers --until 1h --most 2 --portal https://ent.example/";
     let added = cluster.json(&add.split(' ').collect::<Vec<_>>());
     let (code, link) = (&added["code"], added["link"].as_str().unwrap());
