@@ -22,6 +22,7 @@ const LOOKS = [
 const axe = readFileSync(AXE, 'utf8');
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const complaints = [];
+let nodesDie = false;
 const began = Date.now();
 const step = (what) => console.log(`${((Date.now() - began) / 1000).toFixed(1).padStart(6)} s  ${what}`);
 
@@ -31,7 +32,11 @@ async function open(browser, options, url = address) {
   await context.addInitScript(axe);
   const page = await context.newPage();
   page.on('pageerror', (error) => complaints.push(error.message));
-  page.on('console', (message) => { if (message.type() === 'error') complaints.push(message.text()); });
+  page.on('console', (message) => {
+    // Only a leader can list the lessons, so 502 is the right answer while there is none.
+    const isOfOutage = nodesDie && message.text().includes('502') && message.location().url.includes('/api/lessons');
+    if (message.type() === 'error' && !isOfOutage) complaints.push(message.text());
+  });
   page.on('request', (request) => {
     if (!request.url().startsWith(new URL(url).origin)) complaints.push(`requests ${request.url()}`);
   });
@@ -173,6 +178,7 @@ async function consoleFreezes(page) {
 }
 
 async function majorityIsLost(browser, page) {
+  nodesDie = true;
   await order('kill');
   await says(page, '#headline', /Le nœud \d ne répond pas\. Tout continue/);
   await check(page, 'node-down');

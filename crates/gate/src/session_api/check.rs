@@ -161,7 +161,7 @@ impl Calls {
             .await
         {
             Ok(reply) => reply?,
-            Err(refusal) => Decision::from(refusal).into(),
+            Err(refusal) => Decision::from(*refusal).into(),
         };
         let is_ending = reply.answer.state_name() == State::Ending.name();
         if begins && is_ending && wanted.kind != RequestKind::Other {

@@ -154,7 +154,7 @@ impl Admission {
                 let token = user.tokens.first().map(String::as_str);
                 let decision = self.without_seat(front_end, user, wanted, found, deadline);
                 let decision = Box::pin(self.unless_sent_again(token, wanted, decision)).await;
-                decision.unwrap_or_else(Decision::from)
+                decision.unwrap_or_else(|refusal| Decision::from(*refusal))
             }
             (_, None) => self.unreachable().into(),
         };

@@ -18,7 +18,7 @@ impl Admission {
         user: Option<&str>,
         wanted: &PortalRequest,
         decision: impl Future<Output = T>,
-    ) -> Result<T, Answer> {
+    ) -> Result<T, Box<Answer>> {
         let Some(user) = user.filter(|_| wanted.kind == RequestKind::Form) else {
             return Ok(decision.await);
         };
@@ -39,7 +39,7 @@ impl Admission {
         };
         tokio::select! {
             biased;
-            () = replaced => Err(self.statuses.rate_limited(Duration::ZERO).into()),
+            () = replaced => Err(Box::new(self.statuses.rate_limited(Duration::ZERO).into())),
             decision = decision => Ok(decision),
         }
     }
