@@ -256,10 +256,12 @@ async fn start_console(
     admins: Admins,
     data: &Data,
 ) -> Result<Console, Failure> {
-    let mut settings = preau_console::Settings::default();
-    settings.port = port.map(|it| ("--console-port", it));
-    settings.admins = Some(admins);
-    settings.last_address = data.console();
+    let settings = preau_console::Settings {
+        port: port.map(|it| ("--console-port", it)),
+        admins: Some(admins),
+        last_address: data.console(),
+        demo: None,
+    };
     let console = Console::start(cluster.with_timeout(Duration::from_secs(5)), settings).await?;
     data.save_console(console.address())?;
     Ok(console)
