@@ -18,6 +18,7 @@ use crate::figures::{Figures, Spread};
 use crate::front_ends;
 use crate::load::lazily;
 use crate::machine::busy_percent;
+use crate::operator::failed;
 use crate::report::{Goal, Report, Table};
 use crate::targets::cluster::{Cluster, pool};
 use crate::targets::error_text;
@@ -217,8 +218,4 @@ async fn check_bookings(
     run.renewals_before = seconds(before.figures(time)?);
     run.renewals_during = seconds(during.figures(time)?);
     Ok(())
-}
-
-fn failed(why: impl ToString) -> Failure {
-    Failure::operation(why.to_string())
 }

@@ -12,10 +12,11 @@ use quota::limits::DEFAULT_TTL_MS;
 use tokio::runtime::Runtime;
 
 use crate::environment::{self, Environment};
+use crate::figures::Spread;
 use crate::front_ends;
 use crate::load::lazily;
 use crate::machine::busy_percent;
-use crate::report::Report;
+use crate::report::{Goal, Report};
 use crate::targets::cluster::{Cluster, STRANGER};
 use crate::targets::nodes::{Nodes, POOL, take};
 
@@ -49,6 +50,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         "Other regions during a flood",
         &environment.machine,
     );
+    let mut ratios = Vec::new();
     for _ in 0..args.common.runs {
         report.busy_before_percent.push(busy_percent().await);
         let dir = environment.dir()?;
@@ -69,12 +71,18 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             during.max_us / 1_000,
             cluster.leader_changes()
         ));
-        for (when, figures) in [("before", before.figures(calm)?), ("during", during)] {
+        let before = before.figures(calm)?;
+        ratios.push(during.p99_us as f64 / before.p99_us as f64);
+        for (when, figures) in [("before", before), ("during", during)] {
             report
                 .rows
                 .add(when, "leases and renewals", FRONT_ENDS as usize, figures);
         }
     }
+    let what = "p99 during the flood, to that before".into();
+    report
+        .goals
+        .extend(Goal::at_most(2.0, what, Spread::of(ratios)));
     report.finish(&environment.out)
 }
 

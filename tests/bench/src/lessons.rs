@@ -2,11 +2,9 @@
 
 use std::fmt::Write as _;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+
 use std::time::{Duration, Instant};
 
-use jiff::{Timestamp, ToSpan as _, tz::Offset};
 use preau::test_support::Failure;
 use serde::Serialize;
 use tokio::task::spawn_blocking;
@@ -16,6 +14,7 @@ use crate::environment::{self, Environment};
 use crate::figures::Spread;
 use crate::front_ends::{self, FrontEnd};
 use crate::machine::busy_percent;
+use crate::operator::{Operator, failed, timetable};
 use crate::report::{Goal, Report, Table};
 use crate::targets::cluster::Cluster;
 use crate::targets::nodes::{POOL, REGIONS, region};
@@ -28,9 +27,8 @@ const FRONT_ENDS: u32 = 500;
 /// With these, the renewals bring about a snapshot every few seconds.
 const SNAPSHOTS: [&str; 2] = ["--raft-snapshot-every", "100"];
 const BETWEEN_IMPORTS: Duration = Duration::from_secs(2);
-const DAYS: [&str; 7] = ["lun", "mar", "mer", "jeu", "ven", "sam", "dim"];
 
-/// Results of one cluster, in seconds. Those of renewals are their p99.
+/// Results of one cluster, in seconds. For renewals, they are the p99.
 #[derive(Debug, Default, Serialize)]
 struct Times {
     import_few: f64,
@@ -118,19 +116,15 @@ async fn measure(
 ) -> Result<Times, Failure> {
     let dir = environment.dir()?;
     let mut cluster = Cluster::start(&environment.preau, dir.path(), flags).await?;
-    let operator = Operator {
-        preau: environment.preau.clone(),
-        nodes: cluster.leader().await?.address,
-        dir: dir.path(),
-    };
+    let operator = Operator::new(environment, &mut cluster, dir.path()).await?;
     std::fs::write(dir.path().join("budget.toml"), budget()).map_err(failed)?;
     operator.run(&["apply", "-f", "budget.toml"]).await?;
     let mut times = Times::default();
     let all = front_ends::start(&cluster, FRONT_ENDS, 3).await?;
     let (all, without) = p99(all, time).await?;
-    times.import_few = operator.import(0..FEW, 30).await?;
-    times.import_many = operator.import(FEW..FEW + MANY, 30).await?;
-    operator.import(FEW + MANY..ALL, 30).await?;
+    times.import_few = import(&operator, 0..FEW, 30).await?;
+    times.import_many = import(&operator, FEW..FEW + MANY, 30).await?;
+    import(&operator, FEW + MANY..ALL, 30).await?;
     times.list = operator.run(&["booking", "list"]).await?;
     let snapshots = cluster.snapshots(1)?;
     let (all, with) = p99(all, time).await?;
@@ -142,7 +136,7 @@ async fn measure(
     let corrections = async {
         let (end, mut times) = (Instant::now() + time, Vec::new());
         while Instant::now() < end {
-            times.push(operator.import(0..MANY, 31 + times.len()).await?);
+            times.push(import(&operator, 0..MANY, 31 + times.len()).await?);
             sleep(BETWEEN_IMPORTS).await;
         }
         Ok(Spread::of(times).map_or(0.0, |it| it.median))
@@ -162,35 +156,6 @@ async fn p99(all: Vec<FrontEnd>, time: Duration) -> Result<(Vec<FrontEnd>, f64),
     Ok((all, renewals.figures(time)?.p99_us as f64 / 1e6))
 }
 
-/// Runs `preau`, and returns how many seconds that took.
-struct Operator<'a> {
-    preau: PathBuf,
-    nodes: String,
-    dir: &'a Path,
-}
-
-impl Operator<'_> {
-    async fn run(&self, words: &[&str]) -> Result<f64, Failure> {
-        let mut command = Command::new(&self.preau);
-        command.args(words).args(["--nodes", &self.nodes]);
-        command.current_dir(self.dir);
-        let began = Instant::now();
-        let ran = spawn_blocking(move || testkit::Ran::with_input(&mut command, ""));
-        match ran.await.map_err(failed)? {
-            ran if ran.code == 0 => Ok(began.elapsed().as_secs_f64()),
-            ran => Err(failed(ran.err)),
-        }
-    }
-
-    async fn import(&self, rows: Range<usize>, seats: usize) -> Result<f64, Failure> {
-        let file = self.dir.join("lessons.csv");
-        let written = spawn_blocking(move || std::fs::write(file, timetable(rows, seats)));
-        written.await.map_err(failed)?.map_err(failed)?;
-        self.run(&["booking", "import", "lessons.csv", "-o", "codes.csv"])
-            .await
-    }
-}
-
 fn budget() -> String {
     let mut text = format!(
         "[[pool]]\nname = '{POOL}'\ncapacity = 4_000_000\nclass = [{{ name = 'lessons' }}]\n\
@@ -205,26 +170,9 @@ fn budget() -> String {
     text
 }
 
-/// Every other lesson is weekly. They go round the clock, so that some run whenever this is measured.
-fn timetable(rows: Range<usize>, seats: usize) -> String {
-    let today = Offset::UTC.to_datetime(Timestamp::now()).date();
-    let mut text = String::from("Établissement;Nom;Région;Date;Début;Fin;Places\n");
-    for row in rows {
-        let (region, nth) = (region(row % REGIONS), row / REGIONS);
-        let day = match nth % 2 {
-            0 => DAYS[nth % DAYS.len()].to_owned(),
-            _ => (today + (2 + nth as i64 % 90).days()).to_string(),
-        };
-        let (school, hour, minute) = (nth % 600, nth / 14 % 24, nth % 9 * 5);
-        let ends = minute + 15;
-        let _ = writeln!(
-            text,
-            "Collège {school};cours {nth};{region};{day};{hour}h{minute:02};{hour}h{ends};{seats}"
-        );
-    }
-    text
-}
-
-fn failed(why: impl ToString) -> Failure {
-    Failure::operation(why.to_string())
+async fn import(operator: &Operator<'_>, rows: Range<usize>, seats: usize) -> Result<f64, Failure> {
+    let regions = Vec::from_iter((0..REGIONS).map(region));
+    // The renewals go on meanwhile.
+    let text = spawn_blocking(move || timetable(&regions, rows, seats)).await;
+    operator.import(text.map_err(failed)?).await
 }

@@ -11,9 +11,11 @@ mod flood;
 mod front_ends;
 mod gate;
 mod grant_latency;
+mod interfaces;
 mod lessons;
 mod load;
 mod machine;
+mod operator;
 mod page;
 mod plots;
 mod process;
@@ -96,8 +98,8 @@ enum What {
     GatePolls(environment::Args),
     /// Compare the calls of the session API with a proxy's question about a seated user.
     Sessions(environment::Args),
-    /// Time each call of the session API for a lone client, at one gate and among three.
-    Calls(environment::Args),
+    /// Time each feature through each interface, at a usual size and at ten times that.
+    Interfaces(interfaces::Args),
     /// Measure three gates with 550,000 admitted and 1,000,000 waiting users, and kill one.
     Region(gate::region::Args),
     /// Send a school day through nodes and gates, with faults, and plot what they use.
@@ -165,7 +167,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::GateStreams(args) => gate::streams::run(args).await,
         What::GatePolls(args) => gate::polls::run(args).await,
         What::Sessions(args) => gate::sessions::run(args).await,
-        What::Calls(args) => gate::calls::run(args).await,
+        What::Interfaces(args) => interfaces::run(args).await,
         What::Region(args) => gate::region::run(args).await,
         What::Day(args) => gate::day::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,

@@ -49,6 +49,7 @@ impl Context {
                 _ => {}
             }
         }
+        let _turn = self.turns.take(caller.name.as_deref(), count).await;
         let call = self
             .limiter
             .start_batch(metadata, caller.name.as_ref(), count)?;

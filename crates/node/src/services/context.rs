@@ -23,7 +23,7 @@ use super::forward::{self, Forwarder};
 use super::lost_cluster::LostCluster;
 use super::relay::Relay;
 use super::standing::Permissions;
-use crate::access::{Call, Caller, RequestLimiter, StreamLimiter};
+use crate::access::{Call, Caller, RequestLimiter, StreamLimiter, Turns};
 use crate::calendar::Keeper;
 use crate::config::Config;
 use crate::diagnosis::Diagnosis;
@@ -39,6 +39,8 @@ pub(crate) struct Shared {
     pub replica: Replica,
     pub gossip: Gossip,
     pub limiter: RequestLimiter,
+    /// The requests of each name, wherever they have come in.
+    pub turns: Turns,
     pub streams: StreamLimiter,
     pub permissions: Permissions,
     pub calls: CallCounts,
@@ -81,6 +83,7 @@ impl Context {
             replica,
             gossip,
             limiter: RequestLimiter::new(&config.limits),
+            turns: Turns::new(&config.limits),
             streams: StreamLimiter::default(),
             permissions: Permissions::new(config.first_admin.clone()),
             calls: CallCounts::default(),
@@ -118,6 +121,10 @@ impl Context {
         let caller = self.caller(&request);
         let name = caller.as_ref().ok().and_then(|it| it.name.as_ref());
         let call = self.limiter.start(request.metadata(), name);
+        let here = |context: Self, caller: Caller, message| async move {
+            let _turn = context.turns.take(caller.name.as_deref(), 1).await;
+            here(context, caller, message).await
+        };
         // The metadata is freed here, and not after the commit.
         match call.and_then(|call| Ok((call, caller?))) {
             Ok(call) => Left(

@@ -322,9 +322,9 @@ fn etcd_goals(rows: &Rows) -> Vec<Goal> {
         ratio(find(target)?, find(ETCD)?, figure)
     };
     let rates = [
-        (PREAU, Phase::Grant, 6.0),
-        (STREAMS, Phase::Grant, 12.0),
-        (STREAMS, Phase::Keep, 4.0),
+        (PREAU, Phase::Grant, 10.0),
+        (STREAMS, Phase::Grant, 25.0),
+        (STREAMS, Phase::Keep, 6.0),
     ];
     let rates = rates.map(|(target, what, least)| {
         let said = format!(

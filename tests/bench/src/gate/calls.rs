@@ -1,6 +1,6 @@
-//! Times each call of the session API for a lone client. A wait for a timer would show here.
+//! Times the session API and the pages for a lone client, in a full region.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use preau::test_support::Failure;
 use quota::limits::DEFAULT_TTL_MS;
@@ -11,46 +11,38 @@ use super::gates::Gates;
 use super::http::{Connection, Request, expect, failed};
 use super::sessions::{SECRET, settings};
 use super::start_cluster;
-use crate::environment::{Args, Environment};
-use crate::figures::Spread;
-use crate::machine::busy_percent;
-use crate::report::{Goal, Report, Table};
+use super::user::{User, home};
+use crate::environment::Environment;
+use crate::interfaces::Times;
 
-const USERS: u32 = 100;
-const MOST_MS: f64 = 5.0;
-/// Time in which the cluster gives free slots to the users who wait.
+/// Time in which the cluster gives free slots to the users who wait, or finds that it has none.
 const ADMITTED_WITHIN: Duration = Duration::from_secs(4);
+const BROWSERS: usize = 50;
 
-/// Runs the benchmark.
-pub async fn run(args: &Args) -> Result<(), Failure> {
-    let environment = Environment::new(&args.paths, Vec::new())?;
-    let mut report = Report::new("calls", "Calls of a lone client", &environment.machine);
-    for count in [1, 3] {
-        report.busy_before_percent.push(busy_percent().await);
-        measure(&environment, count, &mut report).await?;
-    }
-    report.finish(&environment.out)
-}
-
-/// Measures a full region of `count` gates. The client calls them in turn.
-async fn measure(
+/// Measures `count` gates with this many slots. The client calls the gates in turn.
+pub async fn measure(
     environment: &Environment,
     count: usize,
-    report: &mut Report,
-) -> Result<(), Failure> {
+    slots: u32,
+) -> Result<Times, Failure> {
     let dir = environment.dir()?;
-    let cluster = start_cluster(environment, dir.path(), USERS, DEFAULT_TTL_MS / 1_000).await?;
+    let cluster = start_cluster(environment, dir.path(), slots, DEFAULT_TTL_MS / 1_000).await?;
     let (nodes, settings) = (cluster.addresses(), settings(dir.path()));
     let gates = Gates::start((&environment.preau, dir.path()), &nodes, count, &settings).await?;
-    let mut client = Client {
-        connections: Vec::from_iter(gates.apis.iter().map(|it| Connection::new(it))),
-        calls: 0,
+    let mut portal = Portal {
+        gates: InTurn::new(&gates.apis),
+        users: slots,
+        times: Times::default(),
     };
-    client.time("Acquire", "first", None).await?;
-    sleep(ADMITTED_WITHIN).await;
-    client.time("Acquire", "first", Some(true)).await?;
-    let mut rows = Vec::new();
-    for (what, call, users, is_in) in [
+    // The gates' leases have to grow first.
+    for _ in 0..3 {
+        portal.call("", "Acquire", "first", None).await?;
+        sleep(ADMITTED_WITHIN).await;
+    }
+    portal.call("", "Acquire", "first", Some(true)).await?;
+
+    portal.times = Times::default();
+    for (feature, call, users, is_in) in [
         (
             "Acquire for a user who is in",
             "Acquire",
@@ -68,43 +60,90 @@ async fn measure(
         ),
         ("Release", "Release", "first", None),
     ] {
-        rows.push((what, client.time(call, users, is_in).await?));
+        portal.call(feature, call, users, is_in).await?;
     }
     sleep(ADMITTED_WITHIN).await;
-    let seating = client.time("Acquire", "next", Some(true)).await?;
-    rows.push(("Acquire that seats a queued user", seating));
+    portal
+        .call(
+            "Acquire that seats a queued user",
+            "Acquire",
+            "next",
+            Some(true),
+        )
+        .await?;
 
-    let mut table = Table {
-        title: format!("Milliseconds for a call, with {count} gate(s)"),
-        columns: vec!["CALL", ">MEDIAN", ">SLOWEST"],
-        rows: Vec::new(),
-    };
-    for (what, ms) in rows {
-        let Some(ms) = Spread::of(ms) else { continue };
-        let figures = [ms.median, ms.highest].map(|it| format!("{it:.2}"));
-        table
-            .rows
-            .push([what.to_owned()].into_iter().chain(figures).collect());
-        let what = format!("{what}, with {count} gate(s), in ms");
-        report.goals.extend(Goal::at_most(MOST_MS, what, Some(ms)));
+    let mut pages = InTurn::new(&gates.addresses);
+    let mut browsers = Vec::from_iter((0..BROWSERS).map(User::new));
+    // While no user waits, a newcomer's request waits for a slot. That hits only the first few.
+    let enter = ("/preau/enter?to=/", 503);
+    for user in &mut browsers {
+        for (feature, (path, status)) in [
+            ("a page of the portal, refused", ("/", 303)),
+            ("the page that queues a user", enter),
+            ("the waiting page", enter),
+            ("a poll", ("/preau/turn", 200)),
+        ] {
+            let page = user.get(pages.next(), path, status);
+            portal
+                .times
+                .of(feature, page)
+                .await
+                .map_err(failed(feature))?;
+        }
     }
-    report.tables.push(table);
-    Ok(())
+    let mut times = std::mem::take(&mut portal.times);
+    portal.call("", "Release", "next", None).await?;
+    sleep(ADMITTED_WITHIN).await;
+    for user in &mut browsers {
+        for (feature, path, status) in [
+            ("the page that seats a user", enter.0, 303),
+            ("the page of the session", "/preau/session", 200),
+        ] {
+            let page = user.get(pages.next(), path, status);
+            times.of(feature, page).await.map_err(failed(feature))?;
+        }
+        let cookie = format!("{}={}", super::COOKIE, user.token);
+        let leave = Request {
+            method: "POST",
+            path: "/preau/leave",
+            from: home(user.number),
+            header: Some(("Cookie", &cookie)),
+        };
+        let left = times.of("a logout", pages.next().send(leave)).await;
+        expect(left, &[303]).map_err(failed("a logout"))?;
+    }
+    Ok(times)
 }
 
-struct Client {
-    connections: Vec<Connection>,
-    calls: usize,
+/// Connections to all gates.
+struct InTurn(Vec<Connection>);
+
+impl InTurn {
+    fn new(addresses: &[String]) -> Self {
+        Self(addresses.iter().map(|it| Connection::new(it)).collect())
+    }
+
+    fn next(&mut self) -> &mut Connection {
+        self.0.rotate_left(1);
+        &mut self.0[0]
+    }
 }
 
-impl Client {
-    /// Makes a call for each user of a group, and returns the times in milliseconds.
-    async fn time(
+struct Portal {
+    gates: InTurn,
+    users: u32,
+    times: Times,
+}
+
+impl Portal {
+    /// Makes a call for each user of a group.
+    async fn call(
         &mut self,
+        feature: &str,
         call: &str,
         group: &str,
         is_in: Option<bool>,
-    ) -> Result<Vec<f64>, Failure> {
+    ) -> Result<(), Failure> {
         let (path, bearer) = (
             format!("/preau.v1.SessionService/{call}"),
             format!("Bearer {SECRET}"),
@@ -115,19 +154,17 @@ impl Client {
             from: 0,
             header: Some(("Authorization", &bearer)),
         };
-        let mut times = Vec::new();
-        for user in (0..USERS).map(|it| format!("{group}-{it}")) {
+        for user in (0..self.users).map(|it| format!("{group}-{it}")) {
             let body = match call {
                 "Touch" => json!({ "users": [user] }),
                 "Check" => json!({ "user": user, "method": "GET", "uri": "/cours" }),
                 _ => json!({ "user": user }),
             };
-            self.calls += 1;
-            let (gate, began) = (self.calls % self.connections.len(), Instant::now());
-            let answer = self.connections[gate]
-                .send_json(request, &body.to_string())
+            let body = body.to_string();
+            let answer = self
+                .times
+                .of(feature, self.gates.next().send_json(request, &body))
                 .await;
-            times.push(began.elapsed().as_secs_f64() * 1e3);
             let answer = expect(answer, &[200]).map_err(failed(call))?;
             let answer: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
             let said = answer["admitted"].as_bool().or(answer["passes"].as_bool());
@@ -135,6 +172,6 @@ impl Client {
                 return Err(failed(call)(format!("{user} got {answer}")));
             }
         }
-        Ok(times)
+        Ok(())
     }
 }

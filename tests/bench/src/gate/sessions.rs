@@ -18,15 +18,19 @@ use crate::report::{Goal, Report};
 
 pub const SECRET: &str = "a-secret-that-only-this-benchmark-uses";
 const SLOTS: u32 = 1_000_000;
-const CASES: [&str; 3] = [
+const CASES: [&str; 4] = [
     "/preau/auth",
     "Acquire for users who are in",
     "Acquire for new users, and Release",
+    "Check for users who are in",
 ];
-/// The requests of the last two cases, in Lua. A user is released 500 users later.
-const REQUESTS: [&str; 2] = [
+/// Goals of the cases after the first, as ratios to it.
+const GOALS: [f64; 3] = [0.5, 0.6, 0.9];
+/// The requests of those cases, in Lua. A user is released 500 users later.
+const REQUESTS: [&str; 3] = [
     "for n = 1, 10000 do add('Acquire', 'in-' .. n) end",
     "for n = 0, 9999 do add('Acquire', 'new' .. n) add('Release', 'new' .. (n - 500) % 10000) end",
+    r#"for n = 1, 10000 do add('Check', 'in-' .. n, ',"method":"GET","uri":"/cours"') end"#,
 ];
 
 /// Runs the benchmark.
@@ -51,9 +55,13 @@ async fn measure(
     let (nodes, settings) = (cluster.addresses(), settings(dir.path()));
     let gates = Gates::start((&environment.preau, dir.path()), &nodes, count, &settings).await?;
     let api = format!("http://{}", gates.apis[0]);
-    let scripts = [script(dir.path(), 0)?, script(dir.path(), 1)?];
+    let scripts = [
+        script(dir.path(), 0)?,
+        script(dir.path(), 1)?,
+        script(dir.path(), 2)?,
+    ];
     // The lease has to grow first.
-    for script in &scripts {
+    for script in &scripts[..2] {
         wrk(&api, script, Duration::from_secs(8))?;
     }
     tokio::time::sleep(CALM).await;
@@ -90,7 +98,9 @@ async fn measure(
         let runs = rates[case].iter().zip(&rates[0]);
         let ratio = Spread::of(runs.map(|(over, under)| over / under));
         let what = format!("{}, to {}, at {region}", CASES[case], CASES[0]);
-        report.goals.extend(Goal::at_least(0.5, what, ratio));
+        report
+            .goals
+            .extend(Goal::at_least(GOALS[case - 1], what, ratio));
     }
     let (seated, waiting) = (after[0] - before[0], after[1] - before[1]);
     report.notes.push(format!(
@@ -117,8 +127,8 @@ fn script(dir: &Path, case: usize) -> Result<Vec<String>, Failure> {
     let text = format!(
         "local all, at = {{}}, 0\n\
          local headers = {{ Authorization = 'Bearer {SECRET}', Host = 'gate' }}\n\
-         local function add(call, user)\n\
-           local body = '{{\"user\":\"' .. user .. '\"}}'\n\
+         local function add(call, user, more)\n\
+           local body = '{{\"user\":\"' .. user .. '\"' .. (more or '') .. '}}'\n\
            all[#all + 1] = wrk.format('POST', '/preau.v1.SessionService/' .. call, headers, body)\n\
          end\n\
          function init() {requests} end\n\

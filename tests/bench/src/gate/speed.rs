@@ -35,7 +35,7 @@ const CASES: [(&str, usize, &str); 6] = [
     ("gate: proxy, seat of another gate", 2, "/page"),
 ];
 /// The ratios: two cases, and the goal.
-const RATIOS: [(usize, usize, f64); 4] = [(1, 0, 0.9), (2, 1, 0.9), (4, 3, 0.9), (5, 4, 0.9)];
+const RATIOS: [(usize, usize, f64); 4] = [(1, 0, 1.0), (2, 1, 0.9), (4, 3, 0.9), (5, 4, 0.9)];
 
 /// Runs the benchmark.
 pub async fn run(args: &Args) -> Result<(), Failure> {
