@@ -17,6 +17,8 @@ use flate2::write::DeflateEncoder;
 use prost::Message;
 use prost::bytes::Bytes;
 
+use super::one_region::narrow;
+
 /// Length, checksum and minute.
 const HEADER: usize = 4 + 4 + 8;
 /// Most bytes of a minute before compression. The largest one takes a tenth of it.
@@ -31,9 +33,9 @@ struct Content {
     /// Encoded `PoolMinute`s.
     #[prost(bytes = "bytes", repeated, tag = "1")]
     figures: Vec<Bytes>,
-    /// In the same order.
-    #[prost(message, repeated, tag = "3")]
-    sharing: Vec<v1::SharingMinute>,
+    /// Encoded `SharingMinute`s, in the same order.
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    sharing: Vec<Bytes>,
 }
 
 /// The fields of a `PoolMinute` that a node reads to pass it on.
@@ -59,7 +61,7 @@ pub(super) struct Frame<'a> {
 pub fn frame(unix_s: i64, pools: Vec<Minute>) -> io::Result<Vec<u8>> {
     let (figures, sharing) = pools
         .into_iter()
-        .map(|it| (it.0.encode_to_vec().into(), it.1))
+        .map(|it| (it.0.encode_to_vec().into(), it.1.encode_to_vec().into()))
         .unzip();
     encode(unix_s, &Content { figures, sharing })
 }
@@ -79,26 +81,23 @@ fn encode(unix_s: i64, figures: &Content) -> io::Result<Vec<u8>> {
 /// figures of the node that had applied most. Returns `None` if no frame is readable.
 pub(super) fn merge(copies: Vec<Vec<u8>>) -> Option<Vec<u8>> {
     let frames = copies.iter().filter_map(|it| next_frame(it, 0));
-    let mut all = Vec::from_iter(frames.filter_map(|it| Some((it.pools(None).ok()?, it))));
+    let mut all = Vec::from_iter(frames.filter_map(|it| Some((it.pools(None, None).ok()?, it))));
     all.sort_by_key(|(pools, _)| pools.first().map(|it| it.applied_index));
     let (best, frame) = all.last()?;
-    let mut content = Content::default();
+    let (mut content, mut has_returns) = (Content::default(), false);
     for (at, pool) in best.iter().enumerate() {
         let records = all.iter().filter_map(|it| it.0.get(at)?.sharing.as_ref());
         let mut sharing = pool.sharing.clone().unwrap_or_default();
         // A report adds up `returned`, so it would count these users twice there.
         (sharing.returned, sharing.copied_returned) = (Vec::new(), returned_users(records));
         content.figures.push(pool.figures.clone());
-        content.sharing.push(sharing);
+        content.sharing.push(sharing.encode_to_vec().into());
+        has_returns |= !sharing.copied_returned.is_empty();
     }
     // Compressing takes longer than all the rest.
-    match content
-        .sharing
-        .iter()
-        .all(|it| it.copied_returned.is_empty())
-    {
-        true => Some(frame.bytes.to_vec()),
-        false => encode(frame.unix_s, &content).ok(),
+    match has_returns {
+        true => encode(frame.unix_s, &content).ok(),
+        false => Some(frame.bytes.to_vec()),
     }
 }
 
@@ -155,18 +154,32 @@ fn next_frame(file: &[u8], at: usize) -> Option<Frame<'_>> {
 }
 
 impl Frame<'_> {
-    /// Returns the records of one pool, or of all.
-    pub fn pools(&self, pool: Option<&str>) -> io::Result<Vec<v1::RecordedMinute>> {
+    /// Returns the records of one pool or of all, with one region or with all.
+    pub fn pools(
+        &self,
+        pool: Option<&str>,
+        region: Option<&str>,
+    ) -> io::Result<Vec<v1::RecordedMinute>> {
         let (mut bytes, mut found) = (Vec::with_capacity(4 * self.bytes.len()), Vec::new());
         let decoder = DeflateDecoder::new(&self.bytes[HEADER..]);
         decoder.take(MAX_BYTES).read_to_end(&mut bytes)?;
         let content = Content::decode(Bytes::from(bytes))?;
         let mut sharing = content.sharing.into_iter();
         for figures in content.figures {
-            let (head, mut it) = (Head::decode(&*figures)?, v1::RecordedMinute::default());
-            (it.unix_s, it.applied_index) = (self.unix_s, head.applied_index);
-            (it.figures, it.sharing) = (figures, sharing.next());
-            found.extend(pool.is_none_or(|name| name == head.pool).then_some(it));
+            let (head, sharing) = (Head::decode(&*figures)?, sharing.next());
+            if pool.is_some_and(|name| name != head.pool) {
+                continue;
+            }
+            let (figures, sharing) = match region {
+                Some(region) => narrow(figures, sharing, region)?,
+                None => (figures, sharing.map(Message::decode).transpose()?),
+            };
+            found.push(v1::RecordedMinute {
+                unix_s: self.unix_s,
+                applied_index: head.applied_index,
+                figures,
+                sharing,
+            });
         }
         Ok(found)
     }
@@ -190,7 +203,7 @@ mod tests {
         let file = include_bytes!("day-0.5.0.bin");
         assert_eq!(frames(file).last().expect("a frame").end, file.len());
         for frame in frames(file) {
-            let it = frame.pools(Some("ent")).expect("figures").remove(0);
+            let it = frame.pools(Some("ent"), None).expect("figures").remove(0);
             let figures = v1::PoolMinute::decode(&*it.figures).expect("a minute");
             assert_eq!(figures.encode_to_vec(), it.figures);
             assert_eq!((figures.capacity, &*figures.regions[0].name), (5, "ecole"));
@@ -212,7 +225,7 @@ mod tests {
         let second = merge(vec![copy.clone(), record(8, 3)]).expect("a copy of the copy");
         for file in [copy, second] {
             let frame = frames(&file).next().expect("a frame");
-            let it = frame.pools(None).expect("figures").remove(0);
+            let it = frame.pools(None, None).expect("figures").remove(0);
             let sharing = it.sharing.expect("sharing");
             assert_eq!((it.unix_s, it.applied_index), (60, 9));
             assert_eq!(
@@ -233,7 +246,7 @@ mod tests {
         let last = frames(&file).last().expect("a frame");
         assert_eq!(last.end, file.len());
         assert_eq!(
-            last.pools(None).expect("figures")[0].figures,
+            last.pools(None, None).expect("figures")[0].figures,
             pools(2)[0].0.encode_to_vec()
         );
 

@@ -16,7 +16,6 @@ use text_file::Readers;
 use tokio::sync::Mutex;
 
 use super::day_file::{Minute, frame, frames, read_frame};
-use super::one_region::narrow;
 use super::room::{max_bytes, too_few_days};
 use crate::raft::blocking;
 
@@ -291,15 +290,11 @@ fn read(dir: &Path, range: &Range) -> io::Result<(Vec<v1::RecordedMinute>, Optio
             if bytes > PAGE_BYTES {
                 return Ok((minutes, Some(frame.unix_s)));
             }
-            for mut pool in frame.pools(range.pool.as_deref())? {
-                // All regions count, so that a page of one region takes no longer to read.
-                let read = pool.figures.len();
-                if let Some(region) = &range.region {
-                    narrow(&mut pool, region)?;
-                }
-                bytes += pool.encoded_len().max(read);
-                minutes.push(pool);
-            }
+            let pools = frame.pools(range.pool.as_deref(), range.region.as_deref())?;
+            // The whole frame counts, so that a page of one region takes no longer to read.
+            let sent = pools.iter().map(|it| it.encoded_len()).sum();
+            bytes += frame.bytes.len().max(sent);
+            minutes.extend(pools);
         }
     }
     Ok((minutes, None))
@@ -369,6 +364,33 @@ mod tests {
         };
         let (read, _) = history.read(one).await.expect("one minute");
         assert_eq!(decoded(read), [pool_minute(DAY_S, "exam", 1)]);
+    }
+
+    #[tokio::test]
+    async fn one_region_comes_with_its_own_share_and_returns_alone() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let history = History::new(dir.path().into());
+        let (figures, mut sharing) = pool_minute(0, "ent", 3);
+        for (demand, region) in (1..).zip(&figures.regions) {
+            sharing.regions.push(v1::RegionShare {
+                demand,
+                ..Default::default()
+            });
+            sharing.returned.push(v1::ReturnedUsers {
+                region: region.name.clone(),
+                class: 0,
+                users: demand,
+            });
+        }
+        let whole = (figures, sharing);
+        history.append(0, vec![whole.clone()]).await.expect("added");
+        for (name, count) in [("region 0", 1), ("region 2", 1), ("unknown", 0)] {
+            let (region, mut expected) = (Some(name.into()), whole.clone());
+            expected.1.narrow(name, expected.0.narrow(name));
+            assert_eq!(expected.1.regions.len(), count);
+            let read = history.read(Range { region, ..all() }).await;
+            assert_eq!(decoded(read.expect("a minute").0), [expected]);
+        }
     }
 
     #[tokio::test]
