@@ -48,7 +48,7 @@ pub(super) fn take_all(
             booking.slots = booking.slots.or(percent.map(of_nominal));
             booking.class.clone_from(&class);
             let own = all
-                .entry(region.name.clone())
+                .entry(&region.name)
                 .or_insert_with(|| region.settings.clone());
             if let RegionSetting::Booking(twice) = own.set(RegionSetting::Booking(booking)) {
                 return Err(table.duplicate(&twice.name, "booking of a region"));
@@ -60,8 +60,9 @@ pub(super) fn take_all(
         }
         table.finish()?;
     }
-    for region in &mut pool.regions {
-        if let Some(booked) = all.remove(&region.name) {
+    let booked = Vec::from_iter(regions.iter().map(|it| all.remove(&it.name)));
+    for (region, booked) in pool.regions.iter_mut().zip(booked) {
+        if let Some(booked) = booked {
             region.settings = booked;
         }
     }
@@ -128,24 +129,22 @@ fn take(
     let ends = table
         .text("ends", 64)?
         .ok_or_else(|| table.missing("ends", ENDS_EXPECTED))?;
+    // Most regions share their zone and their times, and reading a date takes microseconds.
+    let mut last: Option<(&str, When, u32)> = None;
     let bookings = regions.iter().map(|region| {
-        let when = times.when(
-            table,
-            Some(region),
-            (schools, std::slice::from_ref(region)),
-            false,
-        )?;
-        let duration_s = duration_s(&when, &ends, times.zone_in(Some(region)));
-        let duration_s = duration_s
-            .and_then(|it| it.try_into().ok())
-            .filter(|it| BOOKING_S.contains(it));
-        let refuse = || table.invalid("ends", &format!("{ends:?}"), ENDS_EXPECTED);
-        Ok(Booking::new(
-            name.clone(),
-            when,
-            duration_s.ok_or_else(refuse)?,
-            slots,
-        ))
+        let (zone, within) = (times.zone_in(Some(region)), std::slice::from_ref(region));
+        let known = last.as_ref().filter(|it| it.0 == zone);
+        let when = match known {
+            Some((_, once @ When::At { .. }, _)) => once.clone(),
+            _ => times.when(table, Some(region), (schools, within), false)?,
+        };
+        let known_s = known.filter(|it| it.1 == when).map(|it| it.2);
+        let duration_s = known_s
+            .or_else(|| duration_s(&when, &ends, zone)?.try_into().ok())
+            .filter(|it| BOOKING_S.contains(it))
+            .ok_or_else(|| table.invalid("ends", &format!("{ends:?}"), ENDS_EXPECTED))?;
+        last = Some((zone, when.clone(), duration_s));
+        Ok(Booking::new(name.clone(), when, duration_s, slots))
     });
     bookings.collect()
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quota::Budget;
-use quota::limits::{MAX_ACCESS, MAX_POOLS};
+use quota::limits::{MAX_ACCESS, MAX_EDITS, MAX_POOLS};
 
 use super::{access, pool};
 use crate::failure::Failure;
@@ -12,7 +12,17 @@ use crate::toml_file::{self, TomlTable};
 
 /// Reads the file at `path`, or stdin if it is `-`. Prints how it has read doubtful values.
 pub fn read(path: &str) -> Result<Budget, Failure> {
-    let parse = |text: &str| parse_in(text, Some(toml_file::folder(path)));
+    load(path, usize::MAX)
+}
+
+/// Like [`read`], but leaves it to the cluster to fit more bookings than one request can have.
+/// Fitting them takes seconds, and the request is likely to be refused for its size.
+pub fn read_to_apply(path: &str) -> Result<Budget, Failure> {
+    load(path, MAX_EDITS)
+}
+
+fn load(path: &str, most_fitted: usize) -> Result<Budget, Failure> {
+    let parse = |text: &str| take(text, Some(toml_file::folder(path)), most_fitted);
     let (budget, notes) = toml_file::load(Some(path), parse)?;
     notes.iter().for_each(|it| note(it));
     Ok(budget)
@@ -32,7 +42,15 @@ pub fn parse(text: &str) -> Result<Budget, String> {
 /// # Errors
 /// The first field that is wrong.
 pub fn parse_in(text: &str, folder: Option<&Path>) -> Result<(Budget, Vec<String>), String> {
-    let pool = |table: &mut TomlTable<'_>| pool::take(table, folder);
+    take(text, folder, usize::MAX)
+}
+
+fn take(
+    text: &str,
+    folder: Option<&Path>,
+    most_fitted: usize,
+) -> Result<(Budget, Vec<String>), String> {
+    let pool = |table: &mut TomlTable<'_>| pool::take(table, folder, most_fitted);
     let mut file = TomlTable::parse(text)?;
     let pools = file.named_tables(("pool", MAX_POOLS), "pool", pool, |it| &it.name)?;
     let access = file.named_tables(("access", MAX_ACCESS), "caller", access::take, |it| {

@@ -28,7 +28,7 @@ pub mod warnings;
 #[cfg(test)]
 mod tests;
 
-pub use budget::{parse, parse_in, read};
+pub use budget::{parse, parse_in, read, read_to_apply};
 pub use names::Names;
 pub use region::{new_region, zone_name};
 pub use spelling::respell;

@@ -12,7 +12,11 @@ use crate::toml_file::TomlTable;
 use crate::zone::now_s;
 
 /// Takes a pool from its `[[pool]]` table. Its school calendars are in `folder`.
-pub(super) fn take(table: &mut TomlTable<'_>, folder: Option<&Path>) -> Result<PoolBudget, String> {
+pub(super) fn take(
+    table: &mut TomlTable<'_>,
+    folder: Option<&Path>,
+    most_fitted: usize,
+) -> Result<PoolBudget, String> {
     let mut pool = PoolBudget::new(&table.required_name()?);
     table.set_name(format!("pool {:?}", pool.name));
     keys::take(table, keys::in_table(Setting::of_pools(), ""), &mut pool)?;
@@ -50,6 +54,10 @@ pub(super) fn take(table: &mut TomlTable<'_>, folder: Option<&Path>) -> Result<P
         return Ok(plan::fitted(pool, now_s()));
     }
     pool.check_sums().map_err(|it| table.refused(&it))?;
+    let bookings = pool.regions.iter().map(|it| it.settings.bookings.len());
+    if bookings.sum::<usize>() > most_fitted {
+        return Ok(pool);
+    }
     match plan::refused(&pool, now_s()) {
         Some(booking) => Err(booking.text(&pool.name)),
         None => Ok(pool),

@@ -120,7 +120,7 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let mut budget = budget_file::read(&args.file)?;
+    let mut budget = budget_file::read_to_apply(&args.file)?;
     let removes_all = args.prune && !args.allow_empty && budget.pools.is_empty();
     let refuse = |content: &str| {
         let why = format!(
