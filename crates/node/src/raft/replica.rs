@@ -428,7 +428,7 @@ impl Replica {
 fn openraft_config(config: &RaftConfig) -> Result<Arc<openraft::Config>, ReplicaError> {
     // A follower of openraft first waits for the leader's lease to end, which lasts as long as openraft's longest
     // election timeout, and then for a random timeout. The sum is between `election_min_ms` and `election_max_ms`.
-    let longest = config.election_max_ms / 2;
+    let longest = config.election_max_ms.div_ceil(2);
     let shortest = config.election_min_ms.saturating_sub(longest);
     let config = openraft::Config {
         cluster_name: "preau".into(),
@@ -453,4 +453,21 @@ fn openraft_config(config: &RaftConfig) -> Result<Arc<openraft::Config>, Replica
     Ok(Arc::new(
         config.map_err(|e| ReplicaError::Config(e.to_string()))?,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn election_timeouts_may_differ_by_one_millisecond() {
+        for election_min_ms in [750, 999, 1_000, 59_999] {
+            let config = RaftConfig {
+                election_min_ms,
+                election_max_ms: election_min_ms + 1,
+                ..RaftConfig::default()
+            };
+            assert!(openraft_config(&config).is_ok(), "{config:?}");
+        }
+    }
 }
