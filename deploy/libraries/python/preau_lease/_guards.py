@@ -57,6 +57,14 @@ class _Guard:
         if when_unavailable not in ("admit", "refuse"):
             cure = 'expected "admit" or "refuse"'
             raise ValueError(f"when_unavailable: {when_unavailable!r} given, {cure}")
+        calls = {"user": user, "user_class": user_class, "at_work": at_work}
+        for name, call in (calls | {"starts_work": starts_work}).items():
+            if not callable(call):
+                raise ValueError(f"{name}: {call!r} given, expected a function of the request")
+        times = {"connect_timeout_ms": connect_timeout_ms, "timeout_ms": timeout_ms}
+        for name, ms in times.items():
+            if not isinstance(ms, int | float) or not ms > 0:
+                raise ValueError(f"{name}: {ms!r} given, expected milliseconds above 0")
         self.app, self._admits = app, when_unavailable == "admit"
         self._user, self._user_class = user, user_class
         self._at_work, self._starts_work = at_work, starts_work
