@@ -14,6 +14,7 @@ use axum::http::header::{
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::Response;
+use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::{GzEncoder, MultiGzDecoder};
 use futures_util::{StreamExt as _, stream};
@@ -40,7 +41,7 @@ pub fn add(mut response: Response) -> Response {
         && !headers.contains_key(CONTENT_DISPOSITION)
         && !lists(headers, CACHE_CONTROL, "no-transform");
     let page = match headers.get(CONTENT_ENCODING) {
-        None if is_page => Page::Plain(Text::new(Vec::new())),
+        None if is_page => Page::Plain(Text::new(io::sink())),
         Some(coding) if is_page && coding == "gzip" => {
             let packed = GzEncoder::new(Vec::new(), Compression::fast());
             Page::Packed(Box::new(MultiGzDecoder::new(Text::new(packed))))
@@ -65,10 +66,10 @@ pub fn add(mut response: Response) -> Response {
             };
             Ok(Some(match body.next().await {
                 Some(part) => (
-                    page.pass(&part.map_err(io::Error::other)?)?,
+                    page.pass(part.map_err(io::Error::other)?)?,
                     Some((body, page, tag)),
                 ),
-                None => (page.finish(&tag)?, None),
+                None => (page.finish(tag)?, None),
             }))
         }))
     })
@@ -102,32 +103,35 @@ fn tag(headers: &HeaderMap) -> String {
 
 /// A page on its way.
 enum Page {
-    Plain(Text<Vec<u8>>),
+    Plain(Text<io::Sink>),
     /// Browsers ignore a second gzip member, so the gate packs the page again.
     Packed(Box<MultiGzDecoder<Text<GzEncoder<Vec<u8>>>>>),
 }
 
 impl Page {
-    fn pass(&mut self, part: &[u8]) -> io::Result<Vec<u8>> {
+    fn pass(&mut self, part: Bytes) -> io::Result<Bytes> {
         match self {
-            Self::Plain(text) => text.write_all(part).map(|()| take(&mut text.to)),
+            Self::Plain(text) => text.write_all(&part).map(|()| part),
             Self::Packed(decoder) => {
-                decoder.write_all(part)?;
+                decoder.write_all(&part)?;
                 decoder.flush()?;
-                Ok(take(decoder.get_mut().to.get_mut()))
+                Ok(take(decoder.get_mut().to.get_mut()).into())
             }
         }
     }
 
-    fn finish(self, tag: &str) -> io::Result<Vec<u8>> {
+    fn finish(self, tag: String) -> io::Result<Bytes> {
         match self {
-            Self::Plain(mut text) => text.end(tag).map(|()| text.to),
+            Self::Plain(text) if text.is_markup() => Ok(tag.into()),
+            Self::Plain(_) => Ok(Bytes::new()),
             Self::Packed(mut decoder) => {
                 // Like browsers, this does without the checksum at the end.
                 let text = decoder.get_mut();
-                text.end(tag)?;
+                if text.is_markup() {
+                    text.write_all(tag.as_bytes())?;
+                }
                 text.to.try_finish()?;
-                Ok(take(text.to.get_mut()))
+                Ok(take(text.to.get_mut()).into())
             }
         }
     }
@@ -148,12 +152,9 @@ impl<W: Write> Text<W> {
         }
     }
 
-    fn end(&mut self, tag: &str) -> io::Result<()> {
-        match self.start[..] {
-            // A zero would be UTF-16.
-            [b'<', 1..=u8::MAX] => self.to.write_all(tag.as_bytes()),
-            _ => Ok(()),
-        }
+    fn is_markup(&self) -> bool {
+        // A zero would be UTF-16.
+        matches!(self.start[..], [b'<', 1..=u8::MAX])
     }
 }
 

@@ -1,6 +1,7 @@
 //! `Check`: the whole decision about a portal's request, so that a library holds no rule.
 
 use std::convert::Infallible;
+use std::pin::pin;
 
 use axum::body::Body;
 use axum::http::request::Parts;
@@ -67,8 +68,8 @@ impl Calls {
             .admission
             .front_end()
             .zip(unverified_id(&last.token));
-        let is_in = both.is_some_and(|(it, id)| it.shared().is_let_in(id));
-        let turn = (!is_in && !request.uri.is_empty())
+        let is_in = || both.is_some_and(|(it, id)| it.shared().is_let_in(id));
+        let turn = (!request.uri.is_empty() && !is_in())
             .then(|| caller.turn.try_acquire().ok())
             .flatten();
         let call = Call {
@@ -135,9 +136,10 @@ impl Calls {
             Some(Action::Bypass) => return Ok(passes()),
             Some(Action::Logout) if !wanted.is_cross_site => {
                 // The page passes anyway: an open account is worse than an idle slot.
-                let was_in = self.ask(front_end, &mut user, LOOK).await?.answer.is_in();
+                let looked = Box::pin(self.ask(front_end, &mut user, LOOK)).await?;
+                let was_in = looked.answer.is_in();
                 if was_in || wanted.is_logout_page {
-                    room.region.release(front_end, key).await;
+                    Box::pin(room.region.release(front_end, key)).await;
                     return Ok(call.with_proof(passes(), None, &user));
                 }
             }
@@ -154,12 +156,14 @@ impl Calls {
             None => Question::Arrive,
         };
         let begins = !matches!(question, Question::Check(_));
-        let asked = self.ask(front_end, &mut user, question.clone());
-        let mut reply = match room
-            .admission
-            .unless_sent_again(Some(&request.user), &wanted, asked)
-            .await
-        {
+        let asked = {
+            // By reference, or this future would hold that large one three times.
+            let asked = pin!(self.ask(front_end, &mut user, question.clone()));
+            room.admission
+                .unless_sent_again(Some(&request.user), &wanted, asked)
+                .await
+        };
+        let mut reply = match asked {
             Ok(reply) => reply?,
             Err(refusal) => Decision::from(*refusal).into(),
         };
@@ -175,7 +179,7 @@ impl Calls {
                     .ask(&mut seated, Question::Decide { wanted, explains }),
             )
             .await;
-            reply = self.ask(front_end, &mut user, question).await?;
+            reply = Box::pin(self.ask(front_end, &mut user, question)).await?;
         }
         if begins {
             room.record(EntryPoint::Portal, &reply.answer, &user);

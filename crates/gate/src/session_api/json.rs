@@ -2,9 +2,10 @@
 
 use axum::Json;
 use axum::body::{Body, to_bytes};
-use axum::http::header::{HeaderValue, WWW_AUTHENTICATE};
+use axum::http::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Code, Status};
 
@@ -28,18 +29,27 @@ pub(super) async fn answer(
     let waits = may_wait(&head.headers);
     let name = head.uri.path().strip_prefix(SERVICE);
     Ok(match name.filter(|_| head.method == Method::POST) {
-        Some("Check") => Json(calls.check(portal, read(&body)?, waits).await?).into_response(),
+        Some("Check") => write(&calls.check(portal, read(&body)?, waits).await?),
         Some("LocalStatus") if let Some(local) = &calls.local => {
-            Json(local.status(&read(&body)?)).into_response()
+            write(&local.status(&read(&body)?))
         }
-        Some("Acquire") => Json(calls.acquire(portal, read(&body)?, waits).await?).into_response(),
-        Some("Touch") => Json(calls.touch(portal, read(&body)?).await?).into_response(),
-        Some("Release") => Json(calls.release(portal, read(&body)?).await?).into_response(),
+        Some("Acquire") => write(&calls.acquire(portal, read(&body)?, waits).await?),
+        Some("Touch") => write(&calls.touch(portal, read(&body)?).await?),
+        Some("Release") => write(&calls.release(portal, read(&body)?).await?),
         _ => {
             let expected = format!("expected POST {SERVICE}Check, Acquire, Touch or Release");
             return Err(Status::not_found(format!("no such call; {expected}")));
         }
     })
+}
+
+/// axum's `Json` begins with a buffer that a verdict outgrows twice.
+fn write(answer: &impl Serialize) -> Response {
+    let mut body = Vec::with_capacity(1 << 10);
+    // The messages have only text, numbers and lists.
+    let _ = serde_json::to_writer(&mut body, answer);
+    let json = HeaderValue::from_static("application/json");
+    ([(CONTENT_TYPE, json)], Body::from(body)).into_response()
 }
 
 /// Reads a request.

@@ -1,8 +1,8 @@
 //! The verdict that travels with a user, in a cookie. A library checks its signature by the portal's
 //! secret, so every worker and server of the portal knows who is in, also while no gate answers.
 //!
-//! `MAC~made~fresh~kept~work~token`. `MAC` is the hexadecimal HMAC-SHA256 of `user~session~` and
-//! the rest. The three times are by the portal's clock.
+//! `MAC~made~fresh~kept~work~late.token`. `MAC` is the hexadecimal HMAC-SHA256 of `user~session~` and
+//! the rest. The times are by the portal's clock.
 
 use aws_lc_rs::hmac::{self, HMAC_SHA256, Key};
 use client::tokens::TOKEN_LIFE_S;
@@ -52,9 +52,12 @@ impl Signer {
             kept_for_s => made_s.saturating_add(kept_for_s),
         };
         let work = proof.at_work.map_or("", |it| if it { "1" } else { "0" });
-        let rest = format!("{made_s}~{fresh_s}~{kept_s}~{work}~{late_until_s}.{token}");
-        let mac = hmac::sign(&self.key, format!("{user}~{session}~{rest}").as_bytes());
-        format!("{}~{rest}", hex::encode(mac))
+        let signed =
+            format!("{user}~{session}~{made_s}~{fresh_s}~{kept_s}~{work}~{late_until_s}.{token}");
+        let mut mac = [0; 64];
+        let _ = hex::encode_to_slice(hmac::sign(&self.key, signed.as_bytes()), &mut mac);
+        let rest = &signed[user.len() + 1 + session.len()..];
+        [str::from_utf8(&mac).unwrap_or_default(), rest].concat()
     }
 
     /// Reads a proof, unless it is forged, another user's, or older than its token can be.

@@ -18,6 +18,7 @@ const PART: u64 = 8;
 const FEWEST: u64 = 1_024;
 /// A request that has to wait takes this many turns. Its caller has a backlog anyway, and a log
 /// entry with all the turns' requests would hold up those of other regions for tens of milliseconds.
+/// With more, a backlog between distant nodes would take longer than a request may.
 const BACKLOG_WEIGHT: u32 = 16;
 
 /// The turns of each name.

@@ -252,14 +252,18 @@ impl Admission {
             }
             answer = self.check(user, Activity::User).await;
         }
-        let idle = self.idle_left(user, &answer);
+        // Only a page's script asks for this.
+        let is_portals =
+            user.key.is_some() && matches!(question, Question::Enter | Question::Arrive);
+        let idle = (!is_portals)
+            .then(|| self.idle_left(user, &answer))
+            .flatten();
         let covered_s = user
             .key
             .and_then(|_| self.covered_s(user, &answer))
             .unwrap_or(0);
         let keyed = self.front_end.get().zip(user.key);
-        let keyed = keyed
-            .filter(|_| matches!(question, Question::Enter | Question::Arrive) && !answer.is_in());
+        let keyed = keyed.filter(|_| is_portals && !answer.is_in());
         Reply {
             idle,
             covered_s,
