@@ -43,6 +43,7 @@ const GUIDES: &[&str] = &[
     "how-to/measure",
     "how-to/recover",
     "how-to/members",
+    "how-to/upgrade",
     "how-to/observe",
     "how-to/sso",
 ];
