@@ -100,6 +100,15 @@ async fn any_gate_takes_any_call_and_portals_share_the_queue_with_browsers() {
         assert_eq!(answer["wait_url"], "");
     }
 
+    // The key counts, so a damaged token costs no seat and takes no second place.
+    let seat = acquire(&site, 0, "a").await["token"].take();
+    let seat = seat.as_str().unwrap();
+    for gate in 0..3 {
+        let damaged = json!({ "user": "a", "token": &seat[..seat.len() - 5] });
+        let answer = call(&site, gate, "Acquire", damaged).await;
+        assert_eq!(answer["admitted"], true, "{answer}");
+    }
+
     let first = join_all((0..3).map(|gate| acquire(&site, gate, "first"))).await;
     assert!(first.iter().all(|answer| answer["state"] == "waiting"));
     next_second().await;

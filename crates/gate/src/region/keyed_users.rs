@@ -33,13 +33,7 @@ impl Region {
         let is_theirs = |token: &String| unverified_id(token).map(UserKey::of) == Some(key);
         let mut shown = user.tokens.pop().filter(is_theirs);
         user.key = Some(key);
-        // A user who shows their seat needs no new token for it.
-        let seat = shown.as_ref().filter(|it| Kind::of(it) == Some(Kind::Seat));
-        let (now, seat_id) = (clock::now(), seat.and_then(|it| unverified_id(it)));
-        let mut known = front_end.shared().token_of(now, |gate| {
-            let id = gate.find_by_key(now, key).next();
-            id.filter(|&id| Some(id) != seat_id || !gate.is_let_in(now, id))
-        });
+        let mut known = front_end.shared().token_by_key(clock::now(), key);
         if let Some(token) = &shown
             && let Some(id) = in_doubt(front_end, token, &known)
             && let Some((best, _)) = Box::pin(self.keep_one_place(front_end, user)).await
