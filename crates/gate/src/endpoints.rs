@@ -27,7 +27,7 @@ use crate::request::{
 use crate::routes::{self, auth, browser};
 use crate::server::{Handler, discard_body};
 use crate::trials::TRIAL;
-use crate::waiting_room::{WaitingRoom, outcome_of};
+use crate::waiting_room::{POLL_PATH, WaitingRoom, outcome_of};
 
 /// Everything that a gate serves at its `listen` address.
 pub struct Endpoints {
@@ -80,7 +80,7 @@ impl Handler for Endpoints {
             }
             _ => {
                 let may_retry = is_from_balancer(request.headers());
-                let is_poll = path == browser::POLL_PATH && request.method() == Method::GET;
+                let is_poll = path == POLL_PATH && request.method() == Method::GET;
                 let response = if is_poll && !is_speculation(request.headers()) {
                     let parts = request.into_parts().0;
                     Box::pin(browser::poll(State(Arc::clone(room)), parts)).await

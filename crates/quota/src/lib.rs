@@ -87,10 +87,10 @@ pub use messages::audit::{AuditEvent, AuditRecord, Subject};
 pub use messages::batch::{EncodeError, LogEntry};
 pub use messages::call::{Origin, Proposal};
 pub use messages::command::{
-    Command, MemberChange, RecordMembers, RemoveHolder, Renew, RenewGate, Restore, Return,
-    RunCalendarEntry, Take,
+    Command, MemberChange, RecordMembers, RemoveHolder, Renew, RenewFenced, RenewGate, Restore,
+    Return, RunCalendarEntry, Take,
 };
-pub use messages::fence::{Fence, ListedFence, RenewFenced};
+pub use messages::fence::{Fence, ListedFence};
 pub use messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast, Wait};
 pub use messages::gate::{Directory, GateReport, ListedGate};
 pub use messages::lessons::{
@@ -114,11 +114,10 @@ pub use messages::settings::class_booking::{BookedClass, ClassSlots};
 pub use messages::settings::dates::{Dates, Day};
 pub use messages::settings::edit::{Edit, EditBudget};
 pub use messages::settings::host::HostBudget;
-pub use messages::settings::layers::{
-    EditPool, Effect, FollowCalendar, Overridable, Place, PoolEdit,
-};
+pub use messages::settings::layers::{EditPool, Effect, FollowCalendar, Overridable, PoolEdit};
 pub use messages::settings::option::RegionOption;
 pub use messages::settings::pass::{Pass, PassStatus};
+pub use messages::settings::place::Place;
 pub use messages::settings::portal::PortalSettings;
 pub use messages::settings::region::{Booking, EditRegion, RegionSetting, RegionSettings};
 pub use messages::settings::rules::{Class, ClassPriority, Mode, Reclaim, Rules, SessionRules};

@@ -4,7 +4,7 @@ use input::name::plain;
 use input::number;
 use quota::{Kind, Setting, Settings, Unit, Value};
 
-use super::region::{ZONE_EXPECTED, zone_name};
+use super::time_zones::{ZONE_EXPECTED, zone_name};
 use crate::toml_file::TomlTable;
 
 /// Returns a setting's table below `[[pool]]`, which is mostly empty, and its key there.

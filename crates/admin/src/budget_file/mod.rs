@@ -30,5 +30,6 @@ mod tests;
 
 pub use budget::{parse, parse_in, read, read_to_apply};
 pub use names::Names;
-pub use region::{new_region, zone_name};
+pub use region::new_region;
 pub use spelling::respell;
+pub use time_zones::zone_name;

@@ -6,9 +6,6 @@ use quota::{RegionBudget, Setting};
 use super::{keys, time_zones};
 use crate::toml_file::TomlTable;
 
-/// Describes a time zone in errors.
-pub const ZONE_EXPECTED: &str = "an IANA time zone, such as Europe/Paris";
-
 /// The regions of a pool, for the tables that name one.
 pub(crate) struct Regions<'a> {
     pub all: &'a [RegionBudget],
@@ -61,14 +58,4 @@ pub(super) fn take(pool: &str, table: &mut TomlTable<'_>) -> Result<RegionBudget
         holder.finish()?;
     }
     Ok(region)
-}
-
-/// Returns the name if it is that of a time zone.
-pub fn zone_name(name: &str) -> Option<String> {
-    if calendar::zone(name).is_some() {
-        return Some(name.to_owned());
-    }
-    // `Indian/Réunion` has no accent in the database.
-    let zone = calendar::zone(&input::name::plain(name))?;
-    zone.iana_name().map(str::to_owned)
 }

@@ -3,6 +3,9 @@
 use calendar::DEFAULT_ZONE;
 use quota::RegionBudget;
 
+/// Describes a time zone in errors.
+pub const ZONE_EXPECTED: &str = "an IANA time zone, such as Europe/Paris";
+
 /// The overseas régions and territories: a part of the name, the number, and the time zone.
 /// Saint-Martin and Saint-Barthélemy have only their number, because mainland schools share their names.
 const OVERSEAS: [(&[&str], &str, &str); 11] = [
@@ -36,6 +39,16 @@ pub fn ignored(entry: &str, regions: &[RegionBudget]) -> Option<String> {
         "calendar {entry:?} follows {DEFAULT_ZONE}, also in region {name:?} ({zone}); for local \
          time add for_each_region = true, or else zone = {DEFAULT_ZONE:?}"
     ))
+}
+
+/// Returns the name if it is that of a time zone.
+pub fn zone_name(name: &str) -> Option<String> {
+    if calendar::zone(name).is_some() {
+        return Some(name.to_owned());
+    }
+    // `Indian/Réunion` has no accent in the database.
+    let zone = calendar::zone(&input::name::plain(name))?;
+    zone.iana_name().map(str::to_owned)
 }
 
 #[cfg(test)]

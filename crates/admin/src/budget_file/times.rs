@@ -9,8 +9,8 @@ use jiff::tz::TimeZone;
 use quota::{Dates, RegionBudget, When};
 
 use super::dates::{Limits, parse_day};
-use super::region::{ZONE_EXPECTED, zone_name};
 use super::school::Schools;
+use super::time_zones::{ZONE_EXPECTED, zone_name};
 
 const AT_EXPECTED: &str = "a date and time, such as \"2027-04-06 08:45\"";
 const DAYS_EXPECTED: &str = "days such as \"mon-fri\" or \"wed,sat,sun\"";

@@ -1,43 +1,9 @@
-//! Hosts as the cluster reports them. The field names are those of the JSON output.
+//! The table of a pool's hosts.
 
-use api::v1;
 use quota::limits::MAX_SLOTS;
-use serde::Serialize;
 
-use super::pools::{ClassMode, Pool};
+use super::pools::{Host, Pool};
 use super::{table, thousands};
-use crate::terminal::modes::mode_name;
-
-/// A host; `HostStatus` in `admin.proto` explains the fields.
-#[derive(Debug, Clone, Serialize)]
-pub struct Host {
-    pub name: String,
-    pub capacity: u64,
-    pub regions: Vec<String>,
-    pub held: u64,
-    /// Slots held above the capacity.
-    pub over_by: u64,
-    pub reserved: u64,
-    pub mode: &'static str,
-    pub reason: String,
-    pub class_modes: Vec<ClassMode>,
-}
-
-impl From<v1::HostStatus> for Host {
-    fn from(it: v1::HostStatus) -> Self {
-        Self {
-            mode: mode_name(it.mode()),
-            name: it.name,
-            capacity: it.capacity,
-            regions: it.regions,
-            held: it.held,
-            over_by: it.held.saturating_sub(it.capacity),
-            reserved: it.reserved,
-            reason: it.reason,
-            class_modes: it.class_modes.into_iter().map(Into::into).collect(),
-        }
-    }
-}
 
 impl Pool {
     /// Returns a region's host.

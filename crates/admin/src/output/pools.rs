@@ -1,6 +1,5 @@
 //! Pools and regions as the cluster reports them. The field names here are those of the JSON output.
 
-use super::hosts::Host;
 use api::v1;
 use quota::limits::DEFAULT_SLOW_MS;
 use serde::{Serialize, Serializer};
@@ -229,6 +228,37 @@ impl Region {
     pub fn longest_wait_s(&self) -> u64 {
         let waits = self.open_queues().filter(|queue| queue.waiting > 0);
         waits.map(|queue| queue.longest_wait_s).max().unwrap_or(0)
+    }
+}
+
+/// A host; `HostStatus` in `admin.proto` explains the fields.
+#[derive(Debug, Clone, Serialize)]
+pub struct Host {
+    pub name: String,
+    pub capacity: u64,
+    pub regions: Vec<String>,
+    pub held: u64,
+    /// Slots held above the capacity.
+    pub over_by: u64,
+    pub reserved: u64,
+    pub mode: &'static str,
+    pub reason: String,
+    pub class_modes: Vec<ClassMode>,
+}
+
+impl From<v1::HostStatus> for Host {
+    fn from(it: v1::HostStatus) -> Self {
+        Self {
+            mode: mode_name(it.mode()),
+            name: it.name,
+            capacity: it.capacity,
+            regions: it.regions,
+            held: it.held,
+            over_by: it.held.saturating_sub(it.capacity),
+            reserved: it.reserved,
+            reason: it.reason,
+            class_modes: it.class_modes.into_iter().map(Into::into).collect(),
+        }
     }
 }
 

@@ -27,9 +27,8 @@ use crate::responses::{
 use crate::return_path::TO_PORTAL;
 use crate::trials::{TRIAL, TRIAL_LIFE};
 use crate::user_status::{self, PassForm, UserStatus};
-use crate::waiting_room::WaitingRoom;
+use crate::waiting_room::{POLL_PATH, WaitingRoom};
 
-pub const POLL_PATH: &str = "/preau/turn";
 const SESSION_PATH: &str = "/preau/session";
 const PASS_PATH: &str = "/preau/pass";
 /// Path to which browsers without a cookie come back with one.

@@ -40,7 +40,6 @@ use crate::request::{
     accepted_languages, across_sites, has_browser_name, host, is_office, only_over_https, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
-use crate::routes::browser::POLL_PATH;
 use crate::server::HangUp;
 use crate::trials::Trials;
 use crate::user_status::{State, UserStatus};
@@ -48,6 +47,8 @@ use polled_paths::PolledPaths;
 
 pub use forms::outcome_of;
 
+/// Path at which a waiting page asks for its turn.
+pub const POLL_PATH: &str = "/preau/turn";
 /// Everything that the endpoints share.
 #[derive(Debug)]
 pub struct WaitingRoom {

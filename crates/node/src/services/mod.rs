@@ -20,6 +20,7 @@ mod notices;
 mod paging;
 mod permissions;
 mod previous_release;
+mod recovery;
 mod relay;
 mod renewal;
 mod restart;

@@ -8,6 +8,7 @@ pub(crate) mod class_slots;
 pub(crate) mod debts;
 pub(crate) mod demand;
 pub(crate) mod host;
+pub(crate) mod hosting;
 pub(crate) mod kept;
 pub(crate) mod layers;
 pub(crate) mod lending;

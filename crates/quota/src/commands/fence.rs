@@ -8,7 +8,7 @@ use crate::index::{CallerId, LeaseIndex};
 use crate::leases::lease::{Lease, Phase};
 use crate::limits::PROMISE_MS;
 use crate::messages::audit::AuditEvent;
-use crate::messages::fence::RenewFenced;
+use crate::messages::command::RenewFenced;
 use crate::messages::queue_report::issuer;
 use crate::messages::reply::Outcome;
 use crate::state::State;

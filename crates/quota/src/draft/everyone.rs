@@ -3,7 +3,7 @@
 use crate::budget::overrides::{Key, Value as Stacked};
 use crate::draft::{PoolDraft, drafted};
 use crate::limits::MAX_SLOTS;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::set::{Layer, Set};
 use crate::messages::settings::setting::Setting;
 use crate::messages::settings::value::Value;

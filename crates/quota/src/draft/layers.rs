@@ -15,7 +15,8 @@ use crate::messages::refusal::Refusal;
 use crate::messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND};
 use crate::messages::settings::change::{Change, Term};
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::{EditPool, Place, PoolEdit};
+use crate::messages::settings::layers::{EditPool, PoolEdit};
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 

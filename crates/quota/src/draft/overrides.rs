@@ -5,7 +5,7 @@ use crate::draft::PoolDraft;
 use crate::limits::MAX_SLOTS;
 use crate::messages::settings::change::{Change, SetPool};
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::state::State;
 

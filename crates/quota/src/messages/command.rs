@@ -6,7 +6,7 @@ use smol_str::SmolStr;
 use crate::index::LeaseId;
 use crate::limits::MAX_NODE_ADDRESS_BYTES;
 use crate::messages::check;
-use crate::messages::fence::RenewFenced;
+use crate::messages::fence::Fence;
 use crate::messages::gate::GateReport;
 use crate::messages::lessons::{Attend, FollowLessons, SetLessons};
 use crate::messages::queue_report::QueueReport;
@@ -113,6 +113,22 @@ pub struct RenewGate {
     pub renew: Renew,
     /// The gate's own part.
     pub gate: GateReport,
+}
+
+/// Renews the lease of a gate, and replaces its fence. Any other renewal removes the fence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RenewFenced {
+    /// The renewal.
+    pub renewal: RenewGate,
+    /// The gate's terms from now on.
+    pub fence: Fence,
+}
+
+impl RenewFenced {
+    /// Combines a renewal and a fence.
+    pub fn new(renewal: RenewGate, fence: Fence) -> Self {
+        Self { renewal, fence }
+    }
 }
 
 /// Returns a lease with all of its slots.

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use crate::index::LeaseId;
 use crate::limits::{MAX_FENCE_LOGOUTS, MAX_GATES};
 use crate::messages::check;
-use crate::messages::command::RenewGate;
 use crate::messages::refusal::Refusal;
 
 /// A gate's terms. It lets users through only while it has a promise from the cluster, or from
@@ -33,15 +32,6 @@ pub struct Fence {
     pub records: Vec<u8>,
 }
 
-/// Renews the lease of a gate, and replaces its fence. Any other renewal removes the fence.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RenewFenced {
-    /// The renewal.
-    pub renewal: RenewGate,
-    /// The gate's terms from now on.
-    pub fence: Fence,
-}
-
 /// The cluster's addition to one [`ListedGate`](crate::ListedGate).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListedFence {
@@ -51,13 +41,6 @@ pub struct ListedFence {
     pub quiet_ms: u64,
     /// Its terms, if that renewal had some.
     pub fence: Option<Fence>,
-}
-
-impl RenewFenced {
-    /// Combines a renewal and a fence.
-    pub fn new(renewal: RenewGate, fence: Fence) -> Self {
-        Self { renewal, fence }
-    }
 }
 
 impl Fence {

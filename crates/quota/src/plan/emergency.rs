@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use crate::limits::MAX_SLOTS;
 use crate::messages::settings::calendar::Action;
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::{Mode, Reclaim};
 use crate::messages::settings::set::Layer;
 use crate::messages::settings::setting::Setting;

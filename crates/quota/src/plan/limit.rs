@@ -2,7 +2,7 @@
 
 use crate::budget::shortage::LimitedBy;
 use crate::limits::MAX_SLOTS;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::Mode;
 use crate::messages::settings::set::Layer;
 use crate::messages::settings::setting::Setting;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::messages::settings::budget::PoolBudget;
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::Mode;
 use crate::messages::settings::set::{Layer, Set};
 use crate::messages::settings::setting::{Setting, Settings};

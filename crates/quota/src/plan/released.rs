@@ -6,8 +6,9 @@
 use crate::messages::settings::budget::{Budget, PoolBudget, RegionBudget};
 use crate::messages::settings::change::{Change, SetPool, SetRegion, Term};
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::{EditPool, Place, PoolEdit};
+use crate::messages::settings::layers::{EditPool, PoolEdit};
 use crate::messages::settings::option::RegionOption;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::messages::settings::set::{Layer, Set};
 use crate::messages::settings::setting::{Setting, Settings};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::limits::MAX_BOOKINGS;
 use crate::messages::settings::budget::{Budget, PoolBudget, RegionBudget};
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::region::{Booking, RegionSetting};
 
 impl Budget {

@@ -6,7 +6,7 @@ use crate::budget::layers::{Layers, Stack};
 use crate::budget::overrides::{Key, Value};
 use crate::draft::PoolDraft;
 use crate::limits::MAX_SLOTS;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::Mode;
 
 impl PoolDraft {

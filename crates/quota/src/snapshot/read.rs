@@ -17,7 +17,7 @@ use crate::leases::lease::{AnswerKind, Granted, Lease, Phase};
 use crate::limits::{DRIFT_PPM, MAX_CLOSING_PER_HOLDER, MAX_REGIONS_PER_POOL, MAX_SLOTS, TTL_MS};
 use crate::messages::check;
 use crate::messages::settings::calendar::{CalendarEntry, check_entries};
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::time::ClusterTime;
 use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION, Version};
 use crate::snapshot::fields::Field;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::budget::overrides::Key;
 use crate::messages::reply::ClassMode;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::Mode;
 use crate::plan::live::Override;
 use crate::state::State;

@@ -6,7 +6,7 @@ use crate::budget::layers::signals;
 use crate::budget::overrides::{Key, Value};
 use crate::draft::{PoolDraft, drafted};
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 
 use crate::messages::settings::rules::Mode;
 use crate::messages::settings::setting::Setting;

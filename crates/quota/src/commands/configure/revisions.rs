@@ -7,7 +7,7 @@ use crate::budget::layers::signals;
 use crate::draft::{PoolDraft, drafted};
 use crate::messages::settings::change::Change;
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::set::{Layer, Set};
 use crate::messages::settings::setting::Setting;
 use crate::messages::settings::value::Value;

@@ -8,7 +8,7 @@ use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::AccessEntry;
 use crate::messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND, When};
 use crate::messages::settings::host::HostBudget;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::region::RegionSettings;
 use crate::messages::settings::rules::Rules;

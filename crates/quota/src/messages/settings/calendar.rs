@@ -7,7 +7,7 @@ use crate::messages::check;
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::dates::Dates;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::{Mode, check_reason};
 
 /// Name of the entry in which a cluster keeps a capacity [by hand](crate::PoolBudget::by_hand). Of

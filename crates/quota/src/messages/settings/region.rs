@@ -11,8 +11,6 @@ use crate::messages::check::{self, invalid};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::calendar::When;
 use crate::messages::settings::class_booking::{BookedClass, ClassSlots};
-use crate::messages::settings::setting::{Setting, Settings as _};
-use crate::messages::settings::value::Value;
 
 /// A time in which a region's slots must be free for it, once or every week.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -269,15 +267,6 @@ impl RegionSettings {
                 Err(_) => It::NoBooking(name),
             },
         }
-    }
-
-    /// Returns the tagged settings that differ from their defaults.
-    pub(crate) fn tagged_values(&self) -> Vec<(Setting, Value)> {
-        let (all, default) = (
-            Setting::tagged().map(|it| (it, self.get(it))),
-            Self::default(),
-        );
-        all.filter(|it| it.1 != default.get(it.0)).collect()
     }
 
     /// Returns the part of a nominal that is above the lending limit.

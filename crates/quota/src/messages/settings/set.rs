@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::limits::{MAX_REGIONS_PER_POOL, MAX_ZONE_BYTES};
 use crate::messages::check::{self, invalid};
 use crate::messages::refusal::Refusal;
-use crate::messages::settings::layers::Place;
+use crate::messages::settings::place::Place;
 use crate::messages::settings::rules::{Mode, check_class_mode, check_classes, check_reason};
 use crate::messages::settings::setting::{Kind, Scope, Setting};
 use crate::messages::settings::value::Value;

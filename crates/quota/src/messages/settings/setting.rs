@@ -561,6 +561,17 @@ impl Settings for RegionBudget {
     }
 }
 
+impl RegionSettings {
+    /// Returns the tagged settings that differ from their defaults.
+    pub(crate) fn tagged_values(&self) -> Vec<(Setting, Value)> {
+        let (all, default) = (
+            Setting::tagged().map(|it| (it, self.get(it))),
+            Self::default(),
+        );
+        all.filter(|it| it.1 != default.get(it.0)).collect()
+    }
+}
+
 impl Settings for RegionSettings {
     fn get(&self, setting: Setting) -> Value {
         match setting.declared().field {
