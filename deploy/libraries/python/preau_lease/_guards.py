@@ -52,7 +52,7 @@ class _Guard:
     ) -> None:
         """Guards `app`. Each callback gets the request; without a user, it passes.
 
-        Raises ValueError for a wrong option, and ConnectError if no local gate can start.
+        Raises ValueError or TypeError for a wrong option, ConnectError if no local gate can start.
         """
         if when_unavailable not in ("admit", "refuse"):
             cure = 'expected "admit" or "refuse"'
@@ -60,7 +60,7 @@ class _Guard:
         calls = {"user": user, "user_class": user_class, "at_work": at_work}
         for name, call in (calls | {"starts_work": starts_work}).items():
             if not callable(call):
-                raise ValueError(f"{name}: {call!r} given, expected a function of the request")
+                raise TypeError(f"{name}: {call!r} given, expected a function of the request")
         times = {"connect_timeout_ms": connect_timeout_ms, "timeout_ms": timeout_ms}
         for name, ms in times.items():
             if not isinstance(ms, int | float) or not ms > 0:
