@@ -1,54 +1,46 @@
-//! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
+//! Everything that the endpoints share: it reads a request, asks admission, and records the answer.
 
 mod balancer;
+mod cookie;
 mod forms;
 mod inspection;
+mod pages;
 mod polled_paths;
 mod scripts;
 mod stamp;
 mod watch;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use api::reference::Reference;
 use arc_swap::{ArcSwap, ArcSwapOption};
-use axum::http::header::{
-    CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HeaderMap, HeaderValue, REFERRER_POLICY,
-    SET_COOKIE, VARY, X_CONTENT_TYPE_OPTIONS,
-};
-use axum::http::{StatusCode, request};
-use axum::response::{IntoResponse as _, Response};
-use client::tokens::{INVITATION_LIFE_S, TOKEN_LIFE_S};
+use axum::http::header::{COOKIE, HeaderMap};
+use axum::http::request;
 
 use crate::access_log::AccessLog;
 use crate::address::truncated;
-use crate::admission::{
-    Admission, Answer, Basis, Decision, Question, Reply, StatusCache, TokenChange,
-};
+use crate::admission::{Admission, Answer, Basis, Decision, Question, Reply, StatusCache};
 use crate::config::{Action, Config};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::newcomers::Newcomers;
-use crate::page::{CodeForm, Page, Submission, Unanswered};
-use crate::path_log::{PathLog, cure_for_server, path_of_server};
-use crate::problems::Level::Warning;
+use crate::page::Page;
+use crate::path_log::PathLog;
 use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
 use crate::request::{
     Outcome, PortalRequest, Receipt, RequestKind, RequestReader, Target, User, X_FORWARDED_HOST,
-    accepted_languages, across_sites, has_browser_name, host, is_office, only_over_https, peer,
+    host, peer,
 };
-use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
-use crate::server::HangUp;
 use crate::trials::Trials;
-use crate::user_status::{State, UserStatus};
+use crate::user_status::State;
 use polled_paths::PolledPaths;
 
 pub use forms::outcome_of;
 
 /// Path at which a waiting page asks for its turn.
 pub const POLL_PATH: &str = "/preau/turn";
+
 /// Everything that the endpoints share.
 #[derive(Debug)]
 pub struct WaitingRoom {
@@ -307,260 +299,6 @@ impl WaitingRoom {
             "answered a user"
         );
     }
-
-    /// Returns the response to a request to the portal if its user isn't in. If the user has been admitted since a
-    /// proxy first asked, the browser repeats the request.
-    pub fn turn_away(
-        &self,
-        entry: EntryPoint,
-        reply: &Reply,
-        user: &User,
-        wanted: &PortalRequest,
-        headers: &HeaderMap,
-    ) -> Response {
-        if wanted.is_speculation {
-            return responses::refuse_speculation();
-        }
-        let answer = &reply.answer;
-        self.record(entry, answer, user);
-        let path = &wanted.path;
-        if is_office(headers) && wanted.is_read && user.credential.is_none() && !answer.is_in() {
-            // These proxies would take the page for a permission.
-            return match entry {
-                EntryPoint::Forward => enter_queue(path),
-                _ => responses::open_in_browser(),
-            };
-        }
-        let is_program = wanted.is_program() || !has_browser_name(headers);
-        let is_stranger = user.tokens.is_empty() && user.credential.is_none() && !user.is_trial;
-        if is_program && is_stranger && !answer.is_in() {
-            let sender = user
-                .address
-                .filter(|_| wanted.is_program() && wanted.is_submission);
-            self.log_refused(path, sender);
-        }
-        // If the browser has hidden its cookie, it would do so after a new login too.
-        let shows_cookie = !user.skip_cookie || user.cookie_crosses_sites;
-        let follows_logout = reply.is_logged_out && wanted.kind == RequestKind::Form;
-        // A trial sends its form to whichever page the operator has named.
-        let is_login = follows_logout || wanted.is_at_login && !user.is_trial;
-        let next_login = || is_login.then(|| wanted.login_page().to_owned());
-        let new_login = wanted
-            .new_login()
-            .or_else(next_login)
-            .filter(|_| shows_cookie);
-        let page = |status: &UserStatus, submission| {
-            let page = self.page.load();
-            let language = page.language(None, accepted_languages(headers));
-            let reference = answer.id_of(user).map(Reference::of);
-            let html = page.html(reference, submission, status, language, path);
-            self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
-        };
-        let mut response = match (wanted.kind, answer) {
-            (_, answer) if answer.is_in() => repeat_request(path),
-            // A ticket would replace the ended seat, by which the next attempt goes first.
-            (RequestKind::Other, _) if reply.repeats_late.is_some() => {
-                return match reply.repeats_late == Some(true) {
-                    true => repeat_request(path),
-                    false => responses::turn_away(&self.admission, answer),
-                };
-            }
-            (RequestKind::Other, answer) => responses::turn_away(&self.admission, answer),
-            // The answer would expire in the queue, but the user's login at the provider lasts.
-            _ if new_login.is_some() => enter_queue(new_login.as_deref().unwrap_or(path)),
-            (RequestKind::Page, Answer::Invitation(_)) => enter_queue(path),
-            (RequestKind::Page, Answer::Status(status, _)) => {
-                let is_logout =
-                    wanted.action == Some(Action::Logout) || wanted.logout_sign.is_some();
-                let news = [
-                    (is_logout, Submission::RefusedLogout),
-                    (reply.is_logged_out, Submission::DeliveredLogout),
-                ];
-                let news = news.into_iter().find_map(|(is_so, it)| is_so.then_some(it));
-                let of_form = || {
-                    reply
-                        .is_delivered
-                        .then(|| self.news_of_form(user, headers))?
-                };
-                page(status, news.or_else(of_form))
-            }
-            // No redirect: the browser keeps the form for as long as it shows the answer to it.
-            (RequestKind::Form, answer) => {
-                // The browser gets no receipt, so a reload before its user's turn sends nothing.
-                let kept = reply
-                    .receipt
-                    .map_or(Submission::kept(wanted), |_| Submission::KeptInDoubt);
-                self.keep_form(kept, (answer, user), path, headers)
-            }
-        };
-        // Only a request for a page is certain to contain the cookie if there is one. After other requests, an
-        // invitation could replace the user's ticket or seat.
-        if wanted.kind == RequestKind::Page || !matches!(answer, Answer::Invitation(_)) {
-            self.set_cookie(&mut response, answer, user);
-        }
-        let response = self.unless_unsure(response, user, headers);
-        // After a hang-up, another gate answers.
-        if response.extensions().get::<HangUp>().is_none() {
-            self.watch_refusal(user, answer);
-        }
-        self.watch_turned_away(entry, (user, wanted), answer, headers);
-        response
-    }
-
-    fn log_refused(&self, path: &str, sender: Option<IpAddr>) {
-        if let Some(path) = path_of_server(path, sender) {
-            let cure = cure_for_server(&path);
-            let text = format!(
-                "a program without cookies is refused at {path}; if a server of yours calls this \
-                 path, {cure}"
-            );
-            self.admission
-                .problems
-                .note(Warning, "program_refused", text);
-        }
-        if let Some(path) = self.refused_paths.due(path, self.started.elapsed()) {
-            let cure = cure_for_server(&path);
-            tracing::warn!(
-                path,
-                "refused a program without cookies; if a server of yours calls this path, {cure}"
-            );
-        }
-    }
-
-    /// Returns the status of a user whose page is about to get them a place.
-    pub fn joining() -> UserStatus {
-        UserStatus {
-            ask_in_s: Some(responses::INVITATION_PAUSE_S),
-            ..UserStatus::new(State::Checking)
-        }
-    }
-
-    /// Returns the page that shows the status of the place with an id. It leads on to `path`.
-    pub fn page(
-        &self,
-        code: StatusCode,
-        (status, id): (&UserStatus, Option<u64>),
-        path: &str,
-        language: Option<&str>,
-        headers: &HeaderMap,
-    ) -> Response {
-        let page = self.page.load();
-        let language = page.language(language, accepted_languages(headers));
-        let is_logout = self.requests.load().is_logout(headers, path) && !status.state.is_in();
-        let news = match self.admission.is_on_last_page(status, id) {
-            true => Some(Submission::LastPage),
-            false => is_logout.then_some(Submission::RefusedLogout),
-        };
-        self.page_response(
-            code,
-            status.ask_in_s,
-            page.html(id.map(Reference::of), news, status, language, path),
-        )
-    }
-
-    /// Returns the page that tells a user who is in that the portal doesn't answer.
-    pub fn outage(
-        &self,
-        code: StatusCode,
-        request: Unanswered<'_>,
-        headers: &HeaderMap,
-    ) -> Response {
-        let page = self.page.load();
-        let language = page.language(None, accepted_languages(headers));
-        let idle_s = self.admission.idle_s();
-        self.page_response(code, None, page.outage(request, idle_s, language))
-    }
-
-    /// Returns the page on which a user gives the code of a pass.
-    pub fn pass_page(
-        &self,
-        headers: &HeaderMap,
-        language: Option<&str>,
-        form: CodeForm<'_>,
-    ) -> Response {
-        let page = self.page.load();
-        let language = page.language(language, accepted_languages(headers));
-        self.page_response(StatusCode::OK, None, page.pass(language, form))
-    }
-
-    fn page_response(&self, code: StatusCode, ask_in_s: Option<u32>, html: String) -> Response {
-        let mut response = (code, html).into_response();
-        let headers = response.headers_mut();
-        for (name, value) in [
-            (CONTENT_TYPE, "text/html; charset=utf-8"),
-            (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-            // Portals return to the `Referer` after a login. `no-referrer` would hide `Origin` too.
-            (REFERRER_POLICY, "strict-origin"),
-            (VARY, "Accept-Language, Cookie"),
-        ] {
-            headers.insert(name, HeaderValue::from_static(value));
-        }
-        headers.insert(CONTENT_SECURITY_POLICY, self.page.load().csp());
-        set_retry_after(&mut response, ask_in_s);
-        no_store(response)
-    }
-
-    /// Returns the `Set-Cookie` header that gives a user their new token, if there is one.
-    pub fn cookie(&self, answer: &Answer, user: &User) -> Option<HeaderValue> {
-        if user.skip_cookie {
-            return None;
-        }
-        let cookies = &self.requests.load().cookies;
-        let cookie = match answer {
-            // Proxies pass on only one cookie. The user's old token is good for the rest.
-            _ if user.drops_pass && answer.is_in() => cookies.set_pass("", 0, user.over_https),
-            Answer::Invitation(None) => {
-                let invitation = self.admission.new_invitation()?;
-                cookies.set(&invitation, INVITATION_LIFE_S, user.over_https)
-            }
-            Answer::Status(_, TokenChange::Replace { token, max_age_s }) => {
-                cookies.set(token, *max_age_s, user.over_https)
-            }
-            Answer::Status(_, TokenChange::Keep) if let Some(receipt) = user.receipt => {
-                cookies.set_receipt(receipt, user.over_https)
-            }
-            // A trial checks at each step that a new cookie would arrive.
-            Answer::Status(_, TokenChange::Keep) if user.is_trial => {
-                let token = user
-                    .tokens
-                    .first()
-                    .cloned()
-                    .or_else(|| self.admission.new_invitation())?;
-                cookies.set(&token, TOKEN_LIFE_S, user.over_https)
-            }
-            Answer::Invitation(Some(_)) | Answer::Status(_, TokenChange::Keep) => None,
-        };
-        Self::for_browser(cookie, user)
-    }
-
-    /// Gives a cookie the attributes that suit a user's browser.
-    pub fn for_browser(cookie: Option<HeaderValue>, user: &User) -> Option<HeaderValue> {
-        match user.cookie_crosses_sites {
-            true => across_sites(cookie?),
-            false if user.hides_https => only_over_https(&cookie?),
-            false => cookie,
-        }
-    }
-
-    /// Adds the header of [`WaitingRoom::cookie`] to a response.
-    pub fn set_cookie(&self, response: &mut Response, answer: &Answer, user: &User) {
-        if let Some(cookie) = self.cookie(answer, user) {
-            response.headers_mut().append(SET_COOKIE, cookie);
-        }
-    }
-
-    /// Lets the browser delete the user's token.
-    pub fn delete_cookie(&self, response: &mut Response, user: &User) {
-        // A browser keeps a partitioned cookie apart from an ordinary one, and may have both.
-        let ordinary = self.requests.load().cookies.delete(user.over_https);
-        let partitioned = ordinary.clone().filter(|_| user.cookie_crosses_sites);
-        for cookie in ordinary
-            .into_iter()
-            .chain(partitioned.and_then(across_sites))
-        {
-            response.headers_mut().append(SET_COOKIE, cookie);
-        }
-    }
 }
 
 #[cfg(test)]
@@ -569,30 +307,5 @@ impl WaitingRoom {
     pub fn for_test(config: &Config) -> Arc<Self> {
         let page = Page::new(&config.page, config.poll_timeout_s).unwrap();
         Self::new(config, page, RequestReader::new(config).unwrap(), None)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn users_get_a_cookie_only_for_a_new_token() {
-        let room = WaitingRoom::for_test(&Config::new("ent", "normandie", Vec::new()));
-        let (user, status) = (User::default(), UserStatus::new(State::Seated));
-        let cookie = |answer: Answer, user: &User| room.cookie(&answer, user);
-        assert_eq!(cookie(Answer::Invitation(Some("a".into())), &user), None);
-        assert_eq!(cookie(status.clone().into(), &user), None);
-        let change = TokenChange::Replace {
-            token: "a".into(),
-            max_age_s: 60,
-        };
-        let replaced = Answer::Status(status, change);
-        assert!(cookie(replaced.clone(), &user).is_some());
-        let image = User {
-            skip_cookie: true,
-            ..user
-        };
-        assert_eq!(cookie(replaced, &image), None);
     }
 }
