@@ -258,7 +258,7 @@ components:
         user: {$ref: "#/components/schemas/User"}
         class:
           type: [string, "null"]
-          description: A class of the pool. By default the gate's `class`, or the pool's first one.
+          description: A class of the pool. By default the gate's `class`, or the first of normal priority.
         return_path:
           type: [string, "null"]
           description: |
