@@ -114,7 +114,7 @@ spec:
       containers:
         - name: gate
           args: [gate, --name, $(POD_NAME), --advertise, $(POD_IP), --site=$(ZONE)]
-          image: registry.example/preau:0.6.0
+          image: registry.example/preau:0.7.0
           resources:
             requests:
               cpu: 500m

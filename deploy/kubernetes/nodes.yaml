@@ -105,7 +105,7 @@ spec:
       containers:
         - name: node
           args: [serve]
-          image: registry.example/preau:0.6.0
+          image: registry.example/preau:0.7.0
           resources:
             requests:
               cpu: 500m

@@ -32,7 +32,7 @@ spec:
       containers:
         - name: operator
           command: [sleep, infinity]
-          image: registry.example/preau:0.6.0
+          image: registry.example/preau:0.7.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

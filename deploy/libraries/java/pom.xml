@@ -4,7 +4,7 @@
 
   <groupId>preau</groupId>
   <artifactId>preau-lease</artifactId>
-  <version>0.6.0</version>
+  <version>0.7.0</version>
   <name>Préau</name>
   <description>Servlet filter, client and holder that ask Préau's gates who may enter a portal</description>
   <licenses>
