@@ -384,7 +384,7 @@ mod tests {
         let mut rows = Rows::default();
         rows.add(ETCD, "grants", COMPARED, figures(100, 1.0));
         assert_eq!(etcd_goals(&rows).len(), 0);
-        rows.add(PREAU, "grants", COMPARED, figures(600, 1.0));
+        rows.add(PREAU, "grants", COMPARED, figures(1_000, 1.0));
         let met: Vec<bool> = etcd_goals(&rows).iter().map(|goal| goal.met).collect();
         assert_eq!(met, [true, false]);
     }
