@@ -45,7 +45,7 @@ pub enum Answers {
 #[derive(Default)]
 pub struct Traffic {
     pub answers: Answers,
-    /// Slots that a new block lease gets at least, so that its holder gives unused ones back.
+    /// Slots that a request for some gets at least, so that its holder gives unused ones back.
     pub gift: u64,
     pub addresses: Vec<String>,
     /// The node that has answered last.
@@ -105,15 +105,17 @@ impl Relay {
         LeaseServiceClient::new(self.node.clone())
     }
 
-    fn add_gift(&self, request: &mut v1::LeaseRequest) {
-        if request.wanted > 0 {
-            request.wanted = request.wanted.max(lock(&self.traffic).gift);
+    fn add_gift(&self, wanted: &mut u64) {
+        if *wanted > 0 {
+            *wanted = lock(&self.traffic).gift.max(*wanted);
         }
     }
 
     fn add_gift_to_held(&self, request: &mut v1::HoldRequest) {
-        if let Some(Held::Lease(request)) = &mut request.request {
-            self.add_gift(request);
+        match &mut request.request {
+            Some(Held::Lease(it)) => self.add_gift(&mut it.wanted),
+            Some(Held::Renew(it)) => self.add_gift(&mut it.wanted),
+            _ => {}
         }
     }
 
@@ -224,7 +226,7 @@ fn held(answer: &v1::HoldResponse) -> Option<Grant> {
 #[tonic::async_trait]
 impl LeaseService for Relay {
     async fn lease(&self, mut request: Request<v1::LeaseRequest>) -> Answer<v1::LeaseResponse> {
-        self.add_gift(request.get_mut());
+        self.add_gift(&mut request.get_mut().wanted);
         let noted = Some(Held::Lease(request.get_ref().clone()));
         self.carry(noted, self.leases().lease(request.into_inner()), |it| {
             it.grant
@@ -232,7 +234,8 @@ impl LeaseService for Relay {
         .await
     }
 
-    async fn renew(&self, request: Request<v1::RenewRequest>) -> Answer<v1::RenewResponse> {
+    async fn renew(&self, mut request: Request<v1::RenewRequest>) -> Answer<v1::RenewResponse> {
+        self.add_gift(&mut request.get_mut().wanted);
         let noted = Some(Held::Renew(request.get_ref().clone()));
         let grant = |it: &mut v1::RenewResponse| {
             self.redirect(&mut it.nodes);
@@ -339,7 +342,7 @@ impl RestartService for Relay {
         mut request: Request<v1::TakeOverRequest>,
     ) -> Answer<v1::TakeOverResponse> {
         if let Some(lease) = &mut request.get_mut().lease {
-            self.add_gift(lease);
+            self.add_gift(&mut lease.wanted);
         }
         let noted = request.get_ref().lease.clone().map(Held::Lease);
         let mut node = RestartServiceClient::new(self.node.clone());

@@ -205,9 +205,10 @@ impl Script {
     async fn with_room_for_all(&mut self) -> Result<Option<&'static str>, Failure> {
         self.step("it gives unused slots back, and answers get lost")?;
         self.take_lease("it took no lease").await?;
-        lock(&self.traffic).gift = 0;
         let what = "it printed and flushed no line `users N`";
         self.wait(None, what, |log| log.users() > 0).await?;
+        // Only now, because a front-end may take an empty lease, and ask for slots in a renewal.
+        lock(&self.traffic).gift = 0;
         sleep(6 * GRACE).await;
 
         self.step("there is room for all users")?;
