@@ -153,6 +153,13 @@ impl Pool<'_> {
             }
             // Admissions that were announced before the owner asked have finished by now.
             let start = self.time.before(at - 1, self.time.lag_ns)?;
+            // This one may have been announced under a booking that has just ended.
+            let booked = (start..=at)
+                .map(|at| self.time.of(region, at).nominal)
+                .max()?;
+            if now.sessions <= booked + now.reclaimed {
+                return None;
+            }
             let is_beside = |owner| {
                 self.time.counts[at]
                     .host_of(owner)
