@@ -44,12 +44,16 @@ impl TokenBucket {
     fn take_saved(&mut self, tokens: u64, now: Duration, interval: Duration, burst: Duration) {
         if tokens > 0 {
             let cost = interval.saturating_mul(u32::try_from(tokens).unwrap_or(u32::MAX));
-            let next = self
+            self.next = self
                 .next
                 .max(now.saturating_sub(burst))
                 .saturating_add(cost);
-            self.next = next.min(now.saturating_add(MAX_DEBT.max(interval)));
+            self.limit_debt(now, interval);
         }
+    }
+
+    fn limit_debt(&mut self, now: Duration, interval: Duration) {
+        self.next = self.next.min(now.saturating_add(MAX_DEBT.max(interval)));
     }
 }
 
@@ -70,6 +74,10 @@ impl Rate {
     pub fn take(&mut self, tokens: u64, now: ClusterTime, interval: Duration, pause_ms: u64) {
         let now = Duration::from_millis(now.0);
         (self.bucket).take_saved(tokens, now, interval, burst(pause_ms));
+    }
+
+    pub fn limit_debt(&mut self, now: ClusterTime, interval: Duration) {
+        (self.bucket).limit_debt(Duration::from_millis(now.0), interval);
     }
 }
 

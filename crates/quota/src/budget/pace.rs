@@ -62,6 +62,13 @@ impl Region {
         }
     }
 
+    /// After a rise of the rate, users must not wait out a long interval of the former one.
+    pub fn speed_up(&mut self, now: ClusterTime) {
+        if let Some(interval) = self.shared_interval() {
+            self.rate.limit_debt(now, interval);
+        }
+    }
+
     /// Saved tokens for a block holder whose last request was `pause_ms` ago.
     fn saved_tokens(&self, pause_ms: u64) -> u64 {
         let part = Duration::from_millis(pause_ms) / self.sharers().1;

@@ -74,6 +74,20 @@ fn rate_holds_for_users_who_walk_in_and_when_it_is_lowered() {
 }
 
 #[test]
+fn raised_rate_does_not_wait_out_the_interval_of_the_former_one() {
+    for kinds in [&[Gate][..], &[Queue, Queue]] {
+        let mut world = region(kinds, 1);
+        (0..kinds.len()).for_each(|at| world.arrive(at, 0, 100));
+        world.run(5);
+        let before = world.count(BRETAGNE).entered;
+        world.set(BRETAGNE, NewUsersPerMinute(Some(120)));
+        world.run(20);
+        let entered = world.count(BRETAGNE).entered - before;
+        assert!((10..=40).contains(&entered), "{kinds:?}: {entered}");
+    }
+}
+
+#[test]
 fn users_below_the_rate_walk_in() {
     let mut world = region(MIXES[1], 600);
     for _ in 0..60 {

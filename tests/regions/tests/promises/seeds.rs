@@ -256,7 +256,8 @@ fn promises_hold_inside_hosts_and_between_them() {
 #[test]
 fn promises_hold_in_rare_cases() {
     for seed in [
-        8_008, 8_192, 9_248, 9_346, 21_334, 21_463, 10_410_359, 10_410_535, 10_411_909,
+        8_008, 8_192, 9_248, 9_346, 21_334, 21_463, 10_410_359, 10_410_535, 10_411_909, 10_413_825,
+        10_413_919,
     ] {
         assert_eq!(run(seed, false).judge(&mut Judged::default()), []);
     }

@@ -313,7 +313,13 @@ impl State {
         for (region, mut terms) in to.regions {
             let slots = &mut terms.settings.class_slots;
             slots.retain(|_, it| twin_of(&it.class).is_none() || pool.rules.has_class(&it.class));
+            let known = pool.region_names.get(region.as_str()).copied();
+            let rate = terms.settings.new_users_per_minute;
+            let faster = known.filter(|&it| rate > pool.regions[it].settings.new_users_per_minute);
             pool.set_region(&region, terms);
+            if let Some(index) = faster.filter(|_| self.version.0 >= 7) {
+                pool.regions[index].speed_up(self.now);
+            }
         }
         pool.set_hosts(to.hosts);
         self.update_modes(index);
