@@ -60,7 +60,7 @@ fn further_seeds_have_no_violations() {
 #[ignore = "long: a whole cluster"]
 fn seed_with_distant_machines_has_no_violations() {
     // The order holds only among front-ends that are answered about once a second.
-    let summaries = [5, 53, 59].map(|seed| clean(seed, 1, &["--min-judged", "0"]));
+    let summaries = [5, 53, 59, 65].map(|seed| clean(seed, 1, &["--min-judged", "0"]));
     // Few distant seeds give each checker something to judge. If the runs shift, find others.
     for subject in Subject::ALL.iter().filter(|it| !it.needs_census()) {
         let lines = summaries.iter().flat_map(|it| it.lines());

@@ -185,8 +185,8 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
-    ("release-unheard", gates(8, 341, "found Logout")),
-    ("release-by-key", gates(8, 277, "found Refused")),
+    ("release-unheard", gates(8, 357, "found Logout")),
+    ("release-by-key", gates(8, 861, "found Refused")),
     ("half-is-enough", gates(64, 153, "found Stall")),
     ("witness-at-own-site", gates(32, 9, "found Stall")),
     ("ready-without-portal", gates(1, 5, "found Portal")),
@@ -198,7 +198,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("promise-while-accusing", gates(48, 23, "found Fence")),
     ("absent-witness-accuses", gates(48, 31, "found Fence")),
     ("unknown-witness", gates(48, 39, "found Fence")),
-    ("inherit-unchecked", gates(48, 1_919, "found Budget")),
+    ("inherit-unchecked", gates(48, 2_063, "found Budget")),
 ];
 
 const fn law(text: &'static str) -> Finder {
