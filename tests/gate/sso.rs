@@ -66,7 +66,8 @@ async fn pupil_logs_in_works_past_her_limit_and_logs_out_of_a_full_ent_while_a_g
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts SAML and CAS servers and Chromium"]
 async fn slow_login_keeps_its_place_and_logout_passes_after_the_session_has_ended() {
-    if let Some((_site, ent)) = Ent::start(SAML_AND_CAS, SESSION_S).await {
+    // A loan's seat expires with the sessions' limit, so that must outlast the slow login.
+    if let Some((_site, ent)) = Ent::start(SAML_AND_CAS, 3 * SESSION_S).await {
         ent.play("latecomers").await;
     }
 }
