@@ -11,7 +11,8 @@
 //! A census has only what the portals count each second: sessions, waiting users, arrivals and
 //! admissions. A change gets 5 s and two rounds of renewals to show there: the *lag*. Each user who
 //! enters during the lag counts as served. The checkers therefore miss a shortfall that is smaller
-//! than the number of users who come and go in that time.
+//! than the number of users who come and go in that time. A booking that has ended covers its
+//! region's admissions for the lag too, because a front-end may have called those users before.
 //!
 //! # Exemptions
 //!
@@ -147,17 +148,13 @@ impl Pool<'_> {
     fn guarantees_first(&self, region: usize, judged: &mut Judged) -> Finding {
         (1..self.standings.len()).find_map(|at| {
             let (now, before) = (self.time.of(region, at), self.time.of(region, at - 1));
-            if now.sessions <= now.nominal + now.reclaimed || self.standings[at][region].is_cut_off
-            {
-                return None;
-            }
             // Admissions that were announced before the owner asked have finished by now.
             let start = self.time.before(at - 1, self.time.lag_ns)?;
             // This one may have been announced under a booking that has just ended.
             let booked = (start..=at)
                 .map(|at| self.time.of(region, at).nominal)
                 .max()?;
-            if now.sessions <= booked + now.reclaimed {
+            if now.sessions <= booked + now.reclaimed || self.standings[at][region].is_cut_off {
                 return None;
             }
             let is_beside = |owner| {
