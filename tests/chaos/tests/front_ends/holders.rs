@@ -5,7 +5,7 @@ use std::process::{ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use testkit::{Cluster, Process, Ran, free_port, local_gates, releases, until};
+use testkit::{Cluster, Process, Ran, eventually, free_port, local_gates, releases, until};
 use tokio::time::sleep;
 
 use crate::installed::{JAVA, PYTHON, Tree, block, printed};
@@ -31,7 +31,11 @@ impl Portal {
     }
 
     async fn until(&mut self, line: &str, is_it: impl Fn(&str) -> bool) {
-        until(line, async || is_it(&self.ask(line))).await;
+        eventually(line, async || {
+            let answer = self.ask(line);
+            is_it(&answer).then_some(()).ok_or(answer)
+        })
+        .await;
     }
 
     async fn enter(&mut self, user: &str) {
@@ -245,19 +249,31 @@ impl Bench<'_> {
         portal.ask("hang");
         assert_eq!(portal.ask("enter c"), "false");
         portal.until("ends_in broken", |it| it != "none").await;
-        portal.until("ended", |it| it.starts_with("broken")).await;
-        // A logout that hangs or fails keeps only its own user out, and stops no later one.
-        assert_eq!(
-            [portal.ask("ends_in broken"), portal.ask("enter broken")],
-            ["0", "false"]
-        );
+        // Both sessions end in the same second, so either logout may be the one that hangs.
+        portal.until("ended", |it| !it.is_empty()).await;
+        let hung = portal.ask("ended");
         portal.enter("c").await;
-        portal.ask("go");
 
+        // Its user stays out, though others walk in.
+        self.cluster.operate("pool set ent --capacity 1000").await;
+        portal.enter("d").await;
+        for _ in 0..10 {
+            let asked = ["ends_in", "enter"].map(|verb| portal.ask(&format!("{verb} {hung}")));
+            assert_eq!(asked, ["0", "false"]);
+            sleep(Duration::from_millis(200)).await;
+        }
+
+        // A logout that fails stops no later one.
+        portal.ask("go");
         self.cluster
-            .operate("pool set ent --capacity 1000 --session-idle-s 3")
+            .operate("pool set ent --session-idle-s 3")
             .await;
-        portal.until("ended", |it| it == "broken b c").await;
+        let is_each_once = |ended: &str| {
+            let mut users = Vec::from_iter(ended.split(' '));
+            users.sort_unstable();
+            users == ["b", "broken", "c", "d"]
+        };
+        portal.until("ended", is_each_once).await;
         self.cluster
             .operate("pool set ent --session-idle-s 0 --session-when-waiting-s 0")
             .await;
