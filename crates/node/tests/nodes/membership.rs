@@ -14,6 +14,8 @@ use crate::common::{Cluster, PATIENCE, assert_refused, metadata, reason, take};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operators_move_leadership_and_add_and_remove_members() {
+    // First, because starting nodes take the threads that a leader needs for its heartbeats.
+    let added = Cluster::start_apart(4, |_| {}).await;
     let cluster = Cluster::start(3).await;
     cluster.make_pool().await;
     let leader = cluster.leader().await;
@@ -46,7 +48,6 @@ async fn operators_move_leadership_and_add_and_remove_members() {
         .expect_err("it has a cluster");
     assert_eq!(reason(&status), "MEMBERSHIP_REFUSED");
 
-    let added = Cluster::start_apart(4, |_| {}).await;
     let member = v1::MemberAddress {
         node_id: 4,
         address: added.address(3).to_owned(),

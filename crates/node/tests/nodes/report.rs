@@ -152,12 +152,13 @@ async fn a_full_region_admits_by_class_and_a_retry_admits_no_user_twice() {
         region: "normandie".into(),
         stale: false,
     };
-    let read = cluster
-        .leases(follower)
-        .inspect(inspect)
-        .await
-        .expect("an answer")
-        .into_inner();
+    // Both at once, because a report counts for only three seconds.
+    let (mut leases, mut budget) = (cluster.leases(follower), cluster.budget(follower));
+    let (read, listed) = tokio::join!(
+        leases.inspect(inspect),
+        budget.list_leases(v1::ListLeasesRequest::default())
+    );
+    let read = read.expect("an answer").into_inner();
     let region = &read.regions[0];
     let queues: Vec<_> = region
         .classes
@@ -166,7 +167,7 @@ async fn a_full_region_admits_by_class_and_a_retry_admits_no_user_twice() {
         .collect();
     assert_eq!(queues, [("everyone", 4)]);
     assert!(!region.walk_in);
-    let listed = cluster.budget_now(follower).await.1.leases;
+    let listed = listed.expect("leases").into_inner().leases;
     let reported = listed.iter().find(|lease| lease.lease_id == late);
     let reported = reported.expect("it counts").report.expect("it reports");
     assert_eq!(reported.waiting, 4);
