@@ -30,6 +30,8 @@ const BOOKING_REGIONS: usize = 18;
 const FRONT_ENDS: u32 = 500;
 /// Time from `preau apply` to the opening.
 const OPENS_IN_S: i64 = 8;
+/// On a younger cluster, the first `preau apply` waits for front-ends with slots of a lost one.
+const CLUSTER_AGE: Duration = Duration::from_secs(2);
 const ZONES: [&str; 3] = ["Europe/Paris", "America/Cayenne", "Indian/Reunion"];
 
 /// Results of one run, in seconds.
@@ -128,6 +130,7 @@ async fn apply_and_open(environment: &Environment, regions: usize) -> Result<(f6
     let dir = environment.dir()?;
     let mut cluster = Cluster::start(&environment.preau, dir.path(), &[]).await?;
     let leader = cluster.leader().await?.address;
+    sleep(CLUSTER_AGE).await;
     let opens = Timestamp::from_second(Timestamp::now().as_second() + OPENS_IN_S);
     let (opens, path) = (opens.map_err(failed)?, dir.path().join("budget.toml"));
     std::fs::write(&path, file(regions, opens)).map_err(failed)?;
