@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
+use tokio_rustls::rustls::crypto::aws_lc_rs::kx_group::{X25519, X25519MLKEM768};
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, HandshakeKind, RootCertStore};
 use tonic::codegen::StdError;
@@ -59,7 +60,7 @@ pub struct Browsers {
 }
 
 impl Browsers {
-    /// `ca` is the file of the authority that has signed the servers' certificate.
+    /// `ca` is the file of the certificate that the browsers trust.
     pub fn new(ca: &Path, seats: impl Iterator<Item = String>) -> Result<Self, Failure> {
         let certificates = api::tls::certificates("ca", ca).map_err(failed)?;
         let mut roots = RootCertStore::empty();
@@ -113,7 +114,10 @@ struct Site {
 
 impl Site {
     fn new(address: &str, roots: &Arc<RootCertStore>, visit: Visit) -> Result<Self, StdError> {
-        let config = ClientConfig::builder_with_provider(default_provider().into())
+        let mut provider = default_provider();
+        // Chromium's key shares. By default, rustls falls back on P-384, which is slow in OpenSSL.
+        provider.kx_groups = vec![X25519MLKEM768, X25519];
+        let config = ClientConfig::builder_with_provider(provider.into())
             .with_safe_default_protocol_versions()?
             .with_root_certificates(Arc::clone(roots));
         let mut config = config.with_no_client_auth();
