@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use api::tls::Files;
+use api::tls::authority::Issued;
 use preau::test_support::Failure;
 use quota::limits::DEFAULT_TTL_MS;
 use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256};
@@ -74,9 +75,14 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
 fn certificate(dir: &Path) -> Result<Files, Failure> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
     let cert = CertificateParams::new(["127.0.0.1".to_owned()]).and_then(|it| it.self_signed(&key));
+    let cert = cert.map_err(failed)?;
+    let issued = Issued {
+        certificate: cert.der().clone(),
+        certificate_pem: cert.pem(),
+        key_pem: key.serialize_pem(),
+    };
     let files = Files::in_dir(dir, "portal");
-    write(&files.cert, &cert.map_err(failed)?.pem())?;
-    write(&files.key, &key.serialize_pem())?;
+    issued.write(&files).map_err(failed)?;
     Ok(files)
 }
 
