@@ -70,8 +70,8 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     report.finish(&environment.out)
 }
 
-/// Makes a certificate with a P-256 key, as portals have. Those of `preau cert` have P-384, which
-/// would slow OpenSSL far more than the gate.
+/// Makes a certificate with a P-256 key, as portals have. `preau cert` makes P-384 keys, which
+/// would slow nginx far more than the gate.
 fn certificate(dir: &Path) -> Result<Files, Failure> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
     let cert = CertificateParams::new(["127.0.0.1".to_owned()]).and_then(|it| it.self_signed(&key));
