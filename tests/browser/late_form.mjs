@@ -46,7 +46,9 @@ async function afterSession(portalAnswer, steps, beforeTheEnd) {
   const page = await context.newPage();
   [forms, answer] = [[], portalAnswer];
   await page.goto(`${BASE}/editor`);
-  await page.fill('textarea', ESSAY);
+  // The page may report the typing only with its next poll. After the end of the session, that
+  // would begin another one, and keep the rivals out.
+  await Promise.all([page.waitForResponse(/\/preau\/turn\?join=1/), page.fill('textarea', ESSAY)]);
   // Playwright's own taps would wait for the answer to the one before.
   const box = await page.locator('#go').boundingBox();
   const tap = async () => {
@@ -55,11 +57,11 @@ async function afterSession(portalAnswer, steps, beforeTheEnd) {
     await request;
     await pause(400);
   };
-  await pause(3_000);
   await beforeTheEnd?.(page);
   await preau('pool', 'set', 'ent', '--session-max-s', '1', '--session-warning-s', '1');
   const state = async () => (await (await context.request.get(`${BASE}/preau/turn?look=1`)).json()).state;
   for (let waited = 0; waited < 100 && await state() !== 'over'; waited += 1) await pause(300);
+  expect(await state() === 'over', `${WAY}: the session has not ended`);
   await preau('pool', 'set', 'ent', '--session-max-s', '0');
   await pause(2_500);
   const inside = await (await rival(BASE)).seated();
