@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
     DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
-    RevokedCertParams, SanType, SerialNumber,
+    PKCS_ECDSA_P256_SHA256, RevokedCertParams, SanType, SerialNumber,
 };
 use text_file::{NewFile, Readers};
 use time::{Duration, OffsetDateTime};
@@ -95,7 +95,7 @@ impl Authority {
     /// # Errors
     /// If the system has no random numbers.
     pub fn new(days: u32) -> Result<Self, Error> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         Self::named(&own_name(&key), key, days)
     }
 
@@ -112,7 +112,7 @@ impl Authority {
     /// Loads an authority as release 0.6.0 made them.
     #[cfg(test)]
     pub(crate) fn with_plain_name() -> Self {
-        let made = Self::named(COMMON_NAME, KeyPair::generate().unwrap(), 10).unwrap();
+        let made = Self::named(COMMON_NAME, new_key().unwrap(), 10).unwrap();
         Self::load(made.certificate_pem.clone(), &made.key_pem()).unwrap()
     }
 
@@ -157,7 +157,7 @@ impl Authority {
         subject: &Subject,
         change: fn(&mut CertificateParams),
     ) -> Result<Issued, Error> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
         params.subject_alt_names = subject
@@ -251,6 +251,12 @@ impl Authority {
     }
 }
 
+/// Makes a P-256 key. rcgen's default is P-384, whose signatures cost several times as much, and
+/// all front-ends shake hands with a new leader at once.
+fn new_key() -> Result<KeyPair, Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
 fn malformed(_: webpki::Error) -> Error {
     Error::CouldNotParseCertificate
 }
@@ -292,4 +298,20 @@ fn alternative_name(name: &str) -> Result<SanType, Error> {
         true => SanType::URI(text),
         false => SanType::DnsName(text),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_of_the_curve_that_is_cheap_to_verify() {
+        let authority = Authority::new(1).unwrap();
+        let subject = Subject::caller(vec!["portal".to_owned()], 1);
+        let issued = authority.issue(&subject).unwrap();
+        for pem in [authority.key_pem(), issued.key_pem] {
+            let key = KeyPair::from_pem(&pem).unwrap();
+            assert_eq!(key.algorithm(), &PKCS_ECDSA_P256_SHA256);
+        }
+    }
 }

@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use api::tls::Files;
-use api::tls::authority::Issued;
 use preau::test_support::Failure;
 use quota::limits::DEFAULT_TTL_MS;
-use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256};
+use testkit::certificates::{Certificates, PEER_NAME};
 use testkit::free_address;
 
 use super::browsers::{Browsers, CONNECTIONS, PAGE_BYTES, STREAMS, Visit};
@@ -17,7 +16,6 @@ use super::{CALM, servers, start_cluster};
 use crate::environment::{Args, Environment};
 use crate::figures::Spread;
 use crate::machine::busy_percent;
-use crate::operator::failed;
 use crate::process::cpu_with_children_s;
 use crate::report::{Goal, Report};
 
@@ -38,7 +36,10 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let dir = dir.path();
     let cluster = start_cluster(&environment, dir, 2 * SEATS, DEFAULT_TTL_MS / 1_000).await?;
     let [portal, nginx] = [(); 2].map(|()| free_address());
-    let files = certificate(dir)?;
+    let certificates = Certificates::new(dir.join("certificates")).map_err(Failure::operation)?;
+    let issued = certificates.for_node(1, &nginx, PEER_NAME);
+    issued.map_err(Failure::operation)?;
+    let files = Files::in_dir(certificates.dir(), "node-1");
 
     let plain = format!("upstream = 'http://{portal}'");
     let (cert, key) = (&files.cert, &files.key);
@@ -47,7 +48,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let mut gates = Gates::start_each(programs, &nodes, &[&secure, &plain, &plain]).await?;
     add_nginx(&mut gates, dir, (&portal, &nginx), &files).await?;
     let seats = seat(&gates.addresses[1..], SEATS).await?;
-    let mut browsers = Browsers::new(cert, seats.into_iter().map(|it| it.token))?;
+    let mut browsers = Browsers::new(&files.ca, seats.into_iter().map(|it| it.token))?;
     tokio::time::sleep(CALM).await;
 
     let servers = [
@@ -68,22 +69,6 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     gates.check()?;
     fill(&mut report, &rates, &per_core)?;
     report.finish(&environment.out)
-}
-
-/// Makes a certificate with a P-256 key, as portals have. `preau cert` makes P-384 keys, which
-/// would slow nginx far more than the gate.
-fn certificate(dir: &Path) -> Result<Files, Failure> {
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
-    let cert = CertificateParams::new(["127.0.0.1".to_owned()]).and_then(|it| it.self_signed(&key));
-    let cert = cert.map_err(failed)?;
-    let issued = Issued {
-        certificate: cert.der().clone(),
-        certificate_pem: cert.pem(),
-        key_pem: key.serialize_pem(),
-    };
-    let files = Files::in_dir(dir, "portal");
-    issued.write(&files).map_err(failed)?;
-    Ok(files)
 }
 
 /// Starts the portal, and an nginx before it that has as many threads as a gate.
