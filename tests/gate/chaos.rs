@@ -24,6 +24,8 @@ const LOGOUTS: usize = 3;
 /// Length of a fault: until gates count as out of reach, or until they count as silent.
 const SHORT: Duration = Duration::from_secs(4);
 const LONG: Duration = Duration::from_secs(14);
+/// A health check waits if the gate would pause within this time.
+const LONGEST_CHECK: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Copy)]
 pub enum Fault {
@@ -181,6 +183,11 @@ impl Chaos {
         // The last count can outlast a short fault by seconds, in which a gate may step aside.
         let asked = ports.clone();
         let ready = tokio::spawn(async move {
+            // A slow answer must not count as a missing fence, so this check begins early.
+            if time == LONG {
+                sleep_until(end - LONGEST_CHECK).await;
+                return ready_ports(&asked).await.len();
+            }
             sleep_until(end).await;
             let answers = join_all(asked.into_iter().map(has_given_up)).await;
             answers.into_iter().filter(|&it| !it).count()
@@ -295,8 +302,7 @@ impl Chaos {
     }
 }
 
-/// A health check waits if the gate would pause in the next 2 s. Its answer is then about a longer
-/// fault.
+/// If a health check waits, its answer is about a longer fault.
 async fn has_given_up(port: u16) -> bool {
     let ready = timeout(Duration::from_millis(300), ready_ports(&[port])).await;
     ready.is_ok_and(|ports| ports.is_empty())
