@@ -364,7 +364,7 @@ async fn trial_leaves_no_trace_and_a_refused_program_no_rule_for_the_whole_porta
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: builds the release"]
-async fn rules_of_a_gate_that_cannot_name_them_are_not_checked() {
+async fn rules_at_gates_of_older_releases_are_not_checked() {
     let Some(old) = releases::of("0.5.0") else {
         return;
     };

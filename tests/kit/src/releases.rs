@@ -63,10 +63,12 @@ fn release(&(commit, version, cluster_version): &(&str, &'static str, u8)) -> Op
     })
 }
 
-/// Builds a program with the `quota` of each release. `source` takes the release's cluster version.
+/// Builds a program with the `quota` of each release, newest first. `source` takes the release's
+/// cluster version.
 pub fn with_rules(source: impl Fn(u8) -> String) -> impl Iterator<Item = Release> {
     RELEASES
         .iter()
+        .rev()
         .filter_map(move |&(commit, version, cluster_version)| {
             let (main, mut hasher) = (source(cluster_version), DefaultHasher::new());
             main.hash(&mut hasher);

@@ -56,11 +56,21 @@ fn compare(release: &Release, seed: u64) {
 }
 
 #[test]
+#[ignore = "long: builds the rules of the release"]
+fn last_release_replays_generated_logs_like_today() {
+    compare_seeds(releases::with_rules(source).take(1));
+}
+
+#[test]
 #[ignore = "long: builds the rules of each release"]
-fn each_release_replays_generated_logs_like_today() {
+fn older_releases_replay_generated_logs_like_today() {
+    compare_seeds(releases::with_rules(source).skip(1));
+}
+
+fn compare_seeds(releases: impl Iterator<Item = Release>) {
     let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..48".into());
     let (from, to) = seeds.split_once("..").unwrap();
-    for release in releases::with_rules(source) {
+    for release in releases {
         for seed in from.parse().unwrap()..to.parse().unwrap() {
             compare(&release, seed);
         }
