@@ -97,14 +97,3 @@ copy_build_to() {
     # Otherwise the gigabytes would stall the syncs of the first tests.
     sync --file-system "$1"
 }
-
-# Lints, installs, upgrades and removes the Debian package of the program in a profile.
-package() {
-    BUILT_PROFILE=$1 deploy/debian/build.sh --fast --output "$tools/preau.deb"
-    lintian --allow-root --fail-on error "$tools/preau.deb"
-    deploy/debian/test.sh "$tools/preau.deb"
-}
-
-install_cargo_deb() {
-    install_tool cargo-deb@3.8.0
-}
