@@ -62,8 +62,7 @@ async fn upgrade_in_an_emergency_changes_nothing_in_force_and_undo_works_across_
         assert_eq!(all(&cluster), expected);
         cluster.upgrade(id, &program(), &[]).await;
     }
-    let is_raised = async || cluster.run(&["status"]).contains("cluster version 7");
-    until("the new cluster version", is_raised).await;
+    wait_for_newest_version(&cluster).await;
     assert_eq!(all(&cluster), expected);
 
     cluster.operate("budget undo").await;
@@ -82,8 +81,8 @@ async fn upgrade_in_an_emergency_changes_nothing_in_force_and_undo_works_across_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: builds the release"]
-async fn lowered_pool_of_the_last_release_keeps_its_capacity_and_exports_a_plain_file() {
-    let Some(old) = releases::last() else {
+async fn lowered_pool_of_older_releases_keeps_its_capacity_and_exports_a_plain_file() {
+    let Some(old) = releases::of("0.6.0") else {
         return;
     };
     let mut cluster = start_in_an_emergency(&old, 3_600).await;
@@ -104,8 +103,7 @@ async fn lowered_pool_of_the_last_release_keeps_its_capacity_and_exports_a_plain
         "{former}"
     );
     cluster.restart_with(&program(), &[1, 2, 3]).await;
-    let is_raised = async || cluster.run(&["status"]).contains("cluster version 7");
-    until("the new cluster version", is_raised).await;
+    wait_for_newest_version(&cluster).await;
 
     let export = cluster.run(&["export"]);
     assert!(
@@ -136,7 +134,7 @@ async fn emergency_commands_work_through_any_node_in_the_middle_of_an_upgrade() 
         return;
     };
     let mut cluster = start_in_an_emergency(&old, 3_600).await;
-    let (before, budget) = (in_force(&cluster), cluster.run(&["export", "--usual"]));
+    let (before, budget) = (in_force(&cluster), cluster.run(&["export"]));
     let first = cluster.leader().await % 3 + 1;
     cluster.upgrade(first, &program(), &[]).await;
     assert_eq!(in_force(&cluster), before);
@@ -179,7 +177,7 @@ async fn emergency_commands_work_through_any_node_in_the_middle_of_an_upgrade() 
             check("budget undo", json!([150, "open", closed, 60]));
         }
     }
-    assert_eq!(cluster.run(&["export", "--usual"]), budget);
+    assert_eq!(cluster.run(&["export"]), budget);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -242,7 +240,7 @@ async fn stops_beside(old: &Release, flags: &[&str]) {
     cluster.spawn_program(follower, &program());
     assert!(!cluster.wait_for_exit(follower).await.success());
     let log = cluster.log(follower);
-    assert!(log.contains("Finish the upgrade to release 0.6.0"), "{log}");
+    assert!(log.contains("Finish the upgrade to release 0.7.0"), "{log}");
 
     // Without another node, the cluster needs this one's data.
     cluster.spawn(follower);
@@ -282,6 +280,11 @@ async fn start_in_an_emergency(old: &Release, works_s: i64) -> Cluster {
     let expected = json!([100, "open", ["closed", "closed"], 60]);
     assert_eq!(in_force_by(old, &cluster), expected);
     cluster
+}
+
+async fn wait_for_newest_version(cluster: &Cluster) {
+    let is_raised = async || cluster.json(&["status"])["cluster_version"] == quota::NEWEST_VERSION;
+    until("the new cluster version", is_raised).await;
 }
 
 /// Runs a command of a release.
@@ -326,6 +329,18 @@ async fn backup_of_release_0_5_0_is_restored_with_its_settings_and_audit_trail()
             .contains("new_users_per_minute = 60")
     );
     assert!(cluster.run(&["audit"]).contains("2027-01-04"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_release_0_7_0_is_restored_with_its_host_its_lesson_and_its_pause() {
+    let cluster = Cluster::start(1).await;
+    let file = testkit::paths::repository().join("tests/cluster/backup-0.7.0.bin");
+    cluster
+        .run_eventually(&["restore", file.to_str().unwrap()])
+        .await;
+    assert!(cluster.run(&["export"]).contains("name = \"ouest\""));
+    assert!(cluster.run(&["booking", "list"]).contains("maths"));
+    assert_eq!(in_force(&cluster)[2], json!(["open", "paused"]));
 }
 
 /// CI runs this beside the tests that wait, ahead of the tests that need the program.

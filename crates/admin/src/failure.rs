@@ -6,8 +6,6 @@ use api::status::{NO_QUORUM, Reason, Row, TABLE};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-const UNKNOWN_CALL: &str = "UNIMPLEMENTED";
-
 /// Why a command failed.
 #[derive(Debug)]
 pub struct Failure {
@@ -91,11 +89,6 @@ impl Failure {
         self.reason.as_deref() == Some(reason.row().name)
     }
 
-    /// Whether the node is of a release that lacks the call.
-    pub fn is_unknown_call(&self) -> bool {
-        self.reason.as_deref() == Some(UNKNOWN_CALL)
-    }
-
     /// Whether a flag, a file or a value is wrong.
     pub fn is_usage(&self) -> bool {
         self.kind == Kind::Usage
@@ -156,9 +149,10 @@ impl From<Status> for Failure {
                      use TLS.",
                 )
             }
-            None if status.code() == Code::Unimplemented => Self { reason: Some(UNKNOWN_CALL.into()), ..Self::operation(message) }
-                .hint("The node does not know this call. If its release is older than 0.6.0, use the `preau` of \
-                 0.6.0 until all nodes run that release."),
+            None if status.code() == Code::Unimplemented => Self::operation(message).hint(
+                "The node does not know this call. Upgrade all nodes, or use the `preau` of their \
+                 release.",
+            ),
             None => Self::operation(message),
         }
     }

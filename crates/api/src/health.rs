@@ -57,6 +57,3 @@ pub const NO_ANSWER: &str = "no_answer";
 
 /// Metadata key of a renewal, with the time since the front-end's last answer in milliseconds.
 pub const ANSWER_AGE: &str = "preau-answer-age-ms";
-/// Metadata key with `RenewResponse.pace_us`, for the nodes and gates of release 0.6.0. They lack
-/// that field.
-pub const PACE: &str = "preau-pace-us";

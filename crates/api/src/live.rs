@@ -54,7 +54,6 @@ fn live(
             Some((place(&set.region, &set.class), (mode, it.until_unix_s)))
         });
         LivePool {
-            version: pool.cluster_version.try_into().unwrap_or(u8::MAX),
             budget: own(pool, in_force.clone(), layers),
             modes: modes(pool),
             calendar_capacity: layers.calendar_capacity,

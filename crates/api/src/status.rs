@@ -173,9 +173,6 @@ table! {
     AmbiguousName "AMBIGUOUS_NAME" Unauthenticated []
         "The caller's certificate has several names, and the caller does not say which one it uses."
         "Send the name as metadata `preau-name`, or use a certificate with a single name.";
-    CallRemoved "CALL_REMOVED" FailedPrecondition []
-        "The call belongs to an earlier release, and this node no longer has it."
-        "Upgrade the program that made the call.";
     Internal "INTERNAL" Internal []
         "The node has run into a bug."
         "Report it, with the node's log.";

@@ -30,7 +30,7 @@ use crate::connections::{Incoming, Places, Recognition, accept, follow_revocatio
 use crate::health::Health;
 use crate::services::{
     Budget, Cluster, Context, CountedCall, Gates, HistoryCopies, Leases, Lessons, Maintenance,
-    Restarts, refuse_removed,
+    Restarts,
 };
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
@@ -187,9 +187,8 @@ impl Service<http::Request<Body>> for Services {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let counts = self.context.calls.clone();
-        let refusal = refuse_removed(request.uri().path())
-            .or_else(|| refuse_account(&request).inspect(|it| self.context.log_refused(None, it)));
-        if let Some(refusal) = refusal {
+        if let Some(refusal) = refuse_account(&request) {
+            self.context.log_refused(None, &refusal);
             let call = Box::pin(std::future::ready(Ok(refusal.into_http())));
             return CountedCall { call, counts };
         }

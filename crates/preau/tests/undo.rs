@@ -94,9 +94,7 @@ async fn apply_names_the_overrides_that_it_ends_or_keeps_them() {
     }
     let keep = "apply -f - --keep-overrides";
     assert!(run(&cluster, keep, BUDGET).contains("nothing to change"));
-    assert!(
-        run(&cluster, keep, &cluster.run(&["export", "--usual"])).contains("nothing to change")
-    );
+    assert!(run(&cluster, keep, &cluster.run(&["export"])).contains("nothing to change"));
     let larger = BUDGET.replace("0\n", "00\n");
     for (line, input) in [(keep, &*larger), ("budget undo", ""), ("budget undo", "")] {
         run(&cluster, line, input);

@@ -18,6 +18,7 @@ const RELEASES: &[(&str, &str, u8)] = &[
     ("25885de6e8cb72b91db4da88d7cfe4b7f511372f", "0.4.0", 4),
     ("d1d9e27164abf946be9576a6f6896d946ea1341f", "0.5.0", 5),
     ("2b50dae3da4175d82e3e0c69c2a1f8453b6e31c5", "0.6.0", 6),
+    ("d3220c47d83e99e14ad1b00a49ff80d304ea21e7", "0.7.0", 7),
 ];
 
 /// A release that has been built.

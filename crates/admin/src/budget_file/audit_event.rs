@@ -54,18 +54,6 @@ pub struct Event {
     pub settings: Vec<(Setting, Option<quota::Value>, quota::Value)>,
 }
 
-/// Whether a node of release 0.6.0 has left out the values of an edit of a region.
-pub fn lacks_values(record: &v1::AuditRecord) -> bool {
-    let Some(Recorded::SettingChanged(changed)) = &record.event else {
-        return false;
-    };
-    let after = changed.after.as_ref().and_then(|it| it.change.as_ref());
-    let Some(Change::SetOption(set)) = after else {
-        return false;
-    };
-    set.option.and_then(|it| it.option).is_none() && record.edited.is_none()
-}
-
 fn by_entry(entry: &str) -> String {
     match entry {
         quota::SET_BY_HAND => ", as it was set by hand".into(),
@@ -76,15 +64,7 @@ fn by_entry(entry: &str) -> String {
 
 impl Event {
     pub fn of_record(record: &v1::AuditRecord) -> Self {
-        let event = Self::new(record.event.clone());
-        match (&event.pool, &event.region) {
-            (Some(pool), Some(region)) if lacks_values(record) => {
-                let what = "a limit or booking has changed; its values are missing until all \
-                            nodes are upgraded";
-                Self::about(pool, region, what)
-            }
-            _ => event.with_values(record.edited.clone()),
-        }
+        Self::new(record.event.clone()).with_values(record.edited.clone())
     }
 
     /// Describes an event alone, which lacks the values of an edit of a region.

@@ -93,7 +93,7 @@ impl Cluster {
                 Err(failure) if failure.is(Reason::NoSuchPool) => Live::default(),
                 read => read?,
             };
-            let edits = live.request(decide(&live)?);
+            let edits = decide(&live)?;
             if edits.is_empty() {
                 return Ok(Changed {
                     changed: false,

@@ -113,7 +113,7 @@ impl Cluster {
     }
 
     /// Neither generic nor `async`, so that the retries are compiled once for all calls.
-    pub(super) fn ask_encoded(
+    fn ask_encoded(
         &self,
         path: &'static str,
         request: Bytes,

@@ -15,7 +15,7 @@ struct Country {
 }
 
 impl Country {
-    fn new(version: u8) -> Self {
+    fn new() -> Self {
         let mut pool = PoolBudget::new("ent");
         pool.capacity = 100;
         pool.regions.extend(REGIONS.map(|name| RegionBudget {
@@ -41,7 +41,7 @@ impl Country {
             action: actions[nth % 4].clone(),
         }));
         let mut this = Self {
-            state: State::at_version(version),
+            state: State::default(),
             now_s: 1,
         };
         this.change(pool.edits(None, 1));
@@ -50,13 +50,7 @@ impl Country {
 
     fn pool(&self) -> LivePool {
         let state = &self.state;
-        let Some(pool) = state.pool("ent") else {
-            let version = state.version();
-            return LivePool {
-                version,
-                ..LivePool::default()
-            };
-        };
+        let pool = state.pool("ent").unwrap();
         let regions = state.regions("ent").into_iter();
         let calendar = state.calendar("ent");
         let calendar = calendar.iter().map(|it| v1::CalendarStatus {
@@ -71,14 +65,12 @@ impl Country {
             calendar: calendar.collect(),
             overrides: state.overrides("ent").into_iter().map(Into::into).collect(),
             status: Some(pool.into()),
-            cluster_version: state.version().into(),
             ..v1::Pool::default()
         });
         read.live().remove(0)
     }
 
     fn change(&mut self, edits: Vec<Edit>) {
-        let edits = LivePool::request(&[self.pool()], edits);
         if !edits.is_empty() {
             self.apply(EditBudget::new(self.state.revision().to_string(), edits));
         }
@@ -103,13 +95,12 @@ impl Country {
     }
 }
 
-/// Cluster version 6 is that of the nodes during an upgrade.
 #[test]
 fn only_a_command_on_a_region_or_its_own_time_ends_its_pause_and_its_limit() {
     let paused = Value::Mode(Mode::Paused, "panne".into());
-    for (seed, version) in (0..100).flat_map(|seed| [(seed, 6), (seed, 7)]) {
-        let (mut random, mut country) = (fastrand::Rng::with_seed(seed), Country::new(version));
-        let case = format!("seed {seed}, version {version}");
+    for seed in 0..100 {
+        let (mut random, mut country) = (fastrand::Rng::with_seed(seed), Country::new());
+        let case = format!("seed {seed}");
         // For each region and for the pool: the times until which it is paused, and limited.
         let mut meant = [(0, 0); 3];
         for _ in 0..40 {

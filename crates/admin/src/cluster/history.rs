@@ -32,8 +32,6 @@ struct Head {
 /// The minutes of a period, one after the other. A month of a large pool fits into no memory.
 pub struct Minutes {
     nodes: Vec<Reader>,
-    /// The only region to read.
-    region: Option<String>,
     /// The pools' records of one time, the next one last.
     ready: Vec<(v1::PoolMinute, v1::SharingMinute)>,
     _reads: JoinSet<()>,
@@ -103,17 +101,13 @@ impl Minutes {
         let mut all = Vec::from_iter(self.nodes.iter_mut().map(|it| it.take(unix_s)));
         all.sort_by_key(|it| it.first().map(|it| it.head.applied_index));
         for (at, best) in all.pop().unwrap_or_default().into_iter().enumerate().rev() {
-            let mut figures = v1::PoolMinute::decode(best.figures).map_err(damaged)?;
+            let figures = v1::PoolMinute::decode(best.figures).map_err(damaged)?;
             let mut sharing = best.sharing;
             let others = all.iter().filter_map(|it| Some(&it.get(at)?.sharing));
             sharing.returned = returned_users(others.chain([&sharing]));
             sharing.copied_returned.clear();
             if sharing.regions.len() != figures.regions.len() {
                 sharing.regions = figures.regions.iter().map(estimate).collect();
-            }
-            // A node of release 0.6.0 sends all regions.
-            if let Some(region) = &self.region {
-                sharing.narrow(region, figures.narrow(region));
             }
             self.ready.push((figures, sharing));
         }
@@ -186,7 +180,6 @@ impl Cluster {
         }
         Ok(Minutes {
             nodes,
-            region: region.map(Into::into),
             ready: Vec::new(),
             _reads: reads,
         })
@@ -216,10 +209,7 @@ impl Cluster {
 
     /// Reads a page, and moves `range` on to the next.
     async fn page(&self, range: &mut v1::ListHistoryRequest) -> Page {
-        let mut page = self.ask(range).await?;
-        if page.sharing.len() != page.minutes.len() {
-            page = self.complete_history(range).await?;
-        }
+        let page = self.ask(range).await?;
         range.page_token = page.next_page_token;
         let minutes = page.minutes.into_iter().zip(page.sharing);
         Result::from_iter(minutes.map(|(figures, sharing)| {

@@ -52,17 +52,12 @@ impl Live {
     pub fn names(&self) -> Names {
         Names(self.listed.clone())
     }
-
-    /// Returns edits as this cluster takes them.
-    pub fn request(&self, edits: Vec<Edit>) -> Vec<Edit> {
-        LivePool::request(&self.pools, edits)
-    }
 }
 
 impl Cluster {
     /// Reads one pool, or every pool if `pool` is empty.
     pub async fn live(&self, pool: &str) -> Result<Live, Failure> {
-        let read = self.pools_with_layers(pool, false).await?;
+        let read = self.pools(pool, false).await?;
         Ok(Live {
             revision: read.revision,
             pools: read.live(),

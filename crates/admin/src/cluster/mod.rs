@@ -8,7 +8,6 @@ mod flags;
 mod history;
 mod layers;
 mod names;
-mod previous_release;
 mod reads;
 
 pub use crate::budget_file::Names;

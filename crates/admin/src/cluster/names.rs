@@ -2,7 +2,6 @@
 
 use crate::budget_file::Names;
 use api::status::Reason;
-use api::v1;
 
 use super::connection::Cluster;
 use crate::failure::Failure;
@@ -10,11 +9,7 @@ use crate::failure::Failure;
 impl Cluster {
     /// Reads the names. A caller who may not read every pool gets none.
     pub async fn names(&self, stale: bool) -> Result<Names, Failure> {
-        let request = v1::ListPoolsRequest {
-            stale,
-            ..Default::default()
-        };
-        match self.pages_of_pools(&request).await {
+        match self.pools("", stale).await {
             Ok(read) => Ok(Names(read.pools)),
             Err(failure) if failure.is(Reason::NotAllowed) => Ok(Names(Vec::new())),
             Err(failure) => Err(failure),

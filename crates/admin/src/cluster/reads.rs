@@ -16,53 +16,16 @@ use crate::failure::Failure;
 /// A read of several pages starts over this many times if the budget changes meanwhile.
 const MAX_READS: usize = 3;
 
-/// The parts of the pools that a caller needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
-    InForce,
-    WithLayers,
-}
-
 impl Cluster {
-    /// Returns one pool with its regions' details, or every pool if `pool` is empty. The layers may
-    /// be missing, so that a cluster which has none yet still shows its status.
+    /// Returns one pool with its regions' details and its layers, or every pool if `pool` is empty.
+    /// All pages are of one revision.
     pub async fn pools(&self, pool: &str, stale: bool) -> Result<v1::ListPoolsResponse, Failure> {
-        self.read_pools(pool, stale, Extent::InForce).await
-    }
-
-    /// Like [`Cluster::pools`], with the layers.
-    pub async fn pools_with_layers(
-        &self,
-        pool: &str,
-        stale: bool,
-    ) -> Result<v1::ListPoolsResponse, Failure> {
-        self.read_pools(pool, stale, Extent::WithLayers).await
-    }
-
-    async fn read_pools(
-        &self,
-        pool: &str,
-        stale: bool,
-        extent: Extent,
-    ) -> Result<v1::ListPoolsResponse, Failure> {
-        let request = v1::ListPoolsRequest {
+        let first = &v1::ListPoolsRequest {
             pool: pool.into(),
             stale,
             ..Default::default()
         };
-        let read = self.pages_of_pools(&request).await?;
-        match read.whole {
-            true => Ok(read),
-            false => Box::pin(self.complete_pools(read, &request, extent)).await,
-        }
-    }
-
-    /// Joins all pages. They are of one revision.
-    pub(super) async fn pages_of_pools(
-        &self,
-        first: &v1::ListPoolsRequest,
-    ) -> Result<v1::ListPoolsResponse, Failure> {
-        self.turn_to_member(first.stale).await?;
+        self.turn_to_member(stale).await?;
         'read: for _ in 0..MAX_READS {
             let (mut all, mut request) = (self.ask(first).await?, first.clone());
             while !all.next_page_token.is_empty() {
@@ -74,7 +37,6 @@ impl Cluster {
                 all.pools.extend(page.pools);
                 all.regions.extend(page.regions);
                 all.layers.extend(page.layers);
-                all.whole &= page.whole;
                 all.cluster_time_ms = page.cluster_time_ms;
                 all.next_page_token = page.next_page_token;
             }

@@ -33,12 +33,9 @@ impl Listed {
 }
 
 impl Cluster {
-    /// Returns the lessons that match a filter. A node of release 0.6.0 has none.
+    /// Returns the lessons that match a filter.
     pub async fn lessons(&self, filter: &v1::ListLessonsRequest) -> Result<Vec<Listed>, Failure> {
-        let regions = match self.ask(filter).await {
-            Err(failure) if failure.is_unknown_call() => Vec::new(),
-            answer => answer?.regions,
-        };
+        let regions = self.ask(filter).await?.regions;
         Ok(Vec::from_iter(regions.into_iter().map(|it| {
             Listed {
                 region: it.region,

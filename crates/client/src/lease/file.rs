@@ -492,23 +492,28 @@ mod tests {
 
     #[test]
     fn the_file_of_release_0_3_0_opens_whole() {
-        check_opens_whole(include_str!("lease-0.3.0.txt"));
+        check_opens_whole(include_str!("lease-0.3.0.txt"), true);
     }
 
     #[test]
     fn the_file_of_release_0_4_0_opens_whole() {
-        check_opens_whole(include_str!("lease-0.4.0.txt"));
+        check_opens_whole(include_str!("lease-0.4.0.txt"), true);
     }
 
     #[test]
     fn the_file_of_release_0_5_0_opens_whole() {
-        check_opens_whole(include_str!("lease-0.5.0.txt"));
+        check_opens_whole(include_str!("lease-0.5.0.txt"), false);
     }
 
-    fn check_opens_whole(sample: &str) {
+    #[test]
+    fn the_file_of_release_0_7_0_opens_whole() {
+        check_opens_whole(include_str!("lease-0.7.0.txt"), false);
+    }
+
+    fn check_opens_whole(sample: &str, has_partners: bool) {
         let run = parse(sample.as_bytes()).unwrap().unwrap();
-        let (format, lines) = sample.split_once(' ').unwrap();
-        assert_eq!(run.gates.promises.has_partners(), format != FIRST_FORMAT);
+        let (_, lines) = sample.split_once(' ').unwrap();
+        assert_eq!(run.gates.promises.has_partners(), has_partners);
         let lines = lines.lines();
         let written = [
             serde_json::to_string(&run),

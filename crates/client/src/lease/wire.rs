@@ -5,14 +5,14 @@ use std::time::Duration;
 use api::connect::Connection;
 use api::{unary, v1};
 use quota::{Fence, GateReport, Grant, LeaseId, Terms};
-use tonic::{Code, Response, Status};
+use tonic::{Code, Status};
 
 use super::known::Known;
 use super::queue_reports;
 use crate::clock;
 use crate::nodes::{self, Nodes};
 use crate::shared_queue::KnownRules;
-use api::health::{ANSWER_AGE, PACE};
+use api::health::ANSWER_AGE;
 use front_end::lease::{Answer, Names, Refused, Request};
 
 /// Outcome of a request.
@@ -116,11 +116,7 @@ async fn one_try(
                     .as_ref()
                     .map(|queue| queue_reports::request(queue, known)),
             };
-            let renewed = renew(channel, request, gate.as_deref(), known).await?;
-            // If a node of release 0.6.0 has answered or forwarded the call, only this has the pace.
-            let header = renewed.metadata().get(PACE);
-            let pace_us = header.and_then(|it| it.to_str().ok()?.parse().ok());
-            let (renewed, fences) = renewed.into_inner();
+            let (renewed, fences) = renew(channel, request, gate.as_deref(), known).await?;
             let (response, directory) = (renewed.renew.unwrap_or_default(), renewed.directory);
             let fences = fences.into_iter().map(Into::into).collect();
             nodes.follow(&response.nodes);
@@ -134,7 +130,7 @@ async fn one_try(
                         }
                         None => Answer::QueueGrant(Box::new(grant)),
                     };
-                    let pace = response.pace_us.or(pace_us).map(Duration::from_micros);
+                    let pace = response.pace_us.map(Duration::from_micros);
                     return Ok((answer, Some(QueueTerms { rules, pace })));
                 }
                 None => Answer::Grant(grant),
@@ -173,7 +169,7 @@ async fn renew(
     request: v1::RenewRequest,
     gate: Option<&(GateReport, Option<Fence>)>,
     known: &Known,
-) -> Result<Response<(v1::RenewGateResponse, Vec<v1::ListedFence>)>, Status> {
+) -> Result<(v1::RenewGateResponse, Vec<v1::ListedFence>), Status> {
     if let Some((gate, fence)) = gate {
         let renewal = v1::RenewGateRequest {
             renew: Some(request),
@@ -183,20 +179,22 @@ async fn renew(
         };
         let Some(fence) = fence else {
             let answer = unary::call(channel, with_age(renewal, known)).await?;
-            return Ok(answer.map(|it| (it, Vec::new())));
+            return Ok((answer.into_inner(), Vec::new()));
         };
         let request = v1::RenewFencedRequest {
             renewal: Some(renewal),
             fence: Some(fence.clone().into()),
         };
         let answer = unary::call(channel, with_age(request, known)).await?;
-        return Ok(answer.map(|it| (it.renewal.unwrap_or_default(), it.fences)));
+        let answer = answer.into_inner();
+        return Ok((answer.renewal.unwrap_or_default(), answer.fences));
     }
     let response = unary::call(channel, with_age(request, known)).await?;
-    Ok(response.map(|it| {
-        let (renew, directory) = (Some(it), None);
-        (v1::RenewGateResponse { renew, directory }, Vec::new())
-    }))
+    let renewed = v1::RenewGateResponse {
+        renew: Some(response.into_inner()),
+        directory: None,
+    };
+    Ok((renewed, Vec::new()))
 }
 
 /// Adds the age of the last answer, because the cluster can't tell whether its answers arrive.

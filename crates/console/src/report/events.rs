@@ -1,6 +1,6 @@
 //! The events of the audit trail that a report lists.
 
-use admin::budget_file::audit_event::{Event as AuditEvent, lacks_values};
+use admin::budget_file::audit_event::Event as AuditEvent;
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
 use api::v1::change::Change;
@@ -58,7 +58,6 @@ pub fn events(
         .rev()
         .filter_map(|record| match &record.edited {
             Some(edit) => Some((record, Description::of_edit(record, edit, language)?)),
-            _ if lacks_values(record) => None,
             _ if is_local && !has_effect(record) => None,
             _ => matters(record).then(|| (record, describe(record, language))),
         })

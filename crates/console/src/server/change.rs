@@ -114,14 +114,13 @@ impl Order {
         let mut edits = self.edits(now, "preview");
         // The leader answers for the pools that a request names.
         edits.push(now.change(&Place::default(), Layer::Budget).into());
-        let answer = cluster.preview(&live.request(edits)).await?;
+        let answer = cluster.preview(&edits).await?;
         let (after, before) = (
             answer.live().pop().unwrap_or_default(),
             Pool::new(live.listed.first().cloned().unwrap_or_default(), 0),
         );
         let slots = BTreeMap::from_iter(answer.regions.iter().map(|it| (&it.name, it)));
         let effects = before.regions.iter().map(|region| {
-            // A leader of release 0.6.0 computes none.
             let slots = slots.get(&region.name);
             let place = Place::region(&region.name);
             let host = after.host_of(&place).map(|it| after.mode(&it));
@@ -192,7 +191,7 @@ impl Order {
             return Err(Failure::usage("reason: nothing given, expected a text"));
         }
         let live = self.read(cluster).await?;
-        let edits = live.request(self.edits(live.pool(&self.pool)?, &self.reason));
+        let edits = self.edits(live.pool(&self.pool)?, &self.reason);
         if edits.is_empty() {
             return Ok(Changed {
                 changed: false,

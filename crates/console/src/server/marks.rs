@@ -1,7 +1,6 @@
 //! Events of the last hours that the page marks on its lines: what operators and calendars changed, and new leaders.
 
 use admin::budget_file::audit_event::Event as AuditEvent;
-use admin::budget_file::audit_event::lacks_values;
 use admin::output::modes::mode_name;
 use api::v1;
 use api::v1::audit_record::Event;
@@ -90,7 +89,6 @@ pub fn marks(mut records: Vec<v1::AuditRecord>) -> Vec<Mark> {
         .filter(|it| crate::report::created_pool(it).is_some());
     let created_ms = Vec::from_iter(created.map(|it| it.unix_ms));
     records.retain(|it| it.edited.is_none() || !created_ms.contains(&it.unix_ms));
-    records.retain(|it| !lacks_values(it));
     let of_record = |record: v1::AuditRecord| match &record.edited {
         Some(edit) => {
             let words = |language| Description::of_edit(&record, edit, language);

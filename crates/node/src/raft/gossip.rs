@@ -104,7 +104,7 @@ impl Gossip {
                 return replica.inner.stop_reason.set(format!(
                     "node {member} allows only cluster version {version}, and this release needs \
                      {OLDEST_SERVED_VERSION}; no data was changed. Finish the upgrade to release \
-                     0.6.0 first, without max_cluster_version, or stop all nodes and start them \
+                     0.7.0 first, without max_cluster_version, or stop all nodes and start them \
                      with this release"
                 ));
             }

@@ -25,8 +25,7 @@ impl GateService for Gates {
             let renewed = context.renew_gate(&caller, message, None).await?;
             Ok(renewed.renewal.unwrap_or_default())
         };
-        let answer = self.0.at_leader(request, here).await?;
-        Ok(self.0.with_pace(answer, |it| it.renew.as_ref()))
+        self.0.at_leader(request, here).await
     }
 
     async fn renew_fenced(
@@ -40,10 +39,7 @@ impl GateService for Gates {
             let renewal = message.renewal.unwrap_or_default();
             context.renew_gate(&caller, renewal, fence).await
         };
-        let answer = self.0.at_leader(request, here).await?;
-        Ok(self
-            .0
-            .with_pace(answer, |it| it.renewal.as_ref()?.renew.as_ref()))
+        self.0.at_leader(request, here).await
     }
 
     async fn attend_lesson(

@@ -46,7 +46,7 @@ impl LeaseService for Leases {
             })
             .await?;
         has_grant(answered.get_ref().grant.as_ref())?;
-        Ok(self.0.with_pace(answered, |it| Some(it)))
+        Ok(answered)
     }
 
     async fn r#return(

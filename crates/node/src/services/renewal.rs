@@ -115,7 +115,7 @@ impl Context {
     }
 
     /// Returns a lease's part of its region's rate.
-    pub(super) fn pace_us(&self, lease: LeaseId) -> Option<u64> {
+    fn pace_us(&self, lease: LeaseId) -> Option<u64> {
         let pace = self.replica.with_state(|state| state.pace(lease))?;
         Some(u64::try_from(pace.as_micros()).unwrap_or(u64::MAX))
     }

@@ -342,17 +342,3 @@ async fn edit_budget_answers_a_retry_alike_and_refuses_an_unknown_edit() {
     assert!(unknown.message().contains("changes[1].edit"), "{unknown}");
     cluster.shutdown().await;
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn removed_call_is_refused_by_its_own_reason() {
-    let cluster = Cluster::start(1).await;
-    let path = "/preau.v1.BudgetService/ListLayers";
-    let request = tonic::Request::new(Default::default());
-    let node = tonic::transport::Endpoint::from_shared(format!("http://{}", cluster.address(0)));
-    let node = api::connect::Connector::default().connect(&node.expect("an address"));
-    let answer = api::unary::send(node, path, request).await;
-    let refusal = answer.expect_err("a removed call");
-    assert_eq!(refusal.code(), tonic::Code::FailedPrecondition);
-    assert_eq!(reason(&refusal), "CALL_REMOVED");
-    cluster.shutdown().await;
-}

@@ -317,7 +317,7 @@ async fn a_queue_of_the_largest_size_is_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn renewal_has_the_pace_in_its_answer_and_in_its_metadata() {
+async fn renewal_and_its_retry_have_the_pace() {
     let cluster = Cluster::start(3).await;
     cluster.make_pool().await;
     let follower = cluster.follower().await;
@@ -335,7 +335,6 @@ async fn renewal_has_the_pace_in_its_answer_and_in_its_metadata() {
     let forwarded = cluster.leases(follower).renew(request.clone()).await;
     assert_eq!(forwarded.expect("renewed").get_ref().pace_us, Some(500_000));
     let retried = cluster.leases(cluster.leader().await).renew(request).await;
-    let metadata = retried.expect("renewed").into_parts().0;
-    assert_eq!(metadata.get(api::health::PACE).expect("a pace"), "500000");
+    assert_eq!(retried.expect("renewed").get_ref().pace_us, Some(500_000));
     cluster.shutdown().await;
 }

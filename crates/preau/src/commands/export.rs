@@ -23,9 +23,6 @@ Examples:
   preau export > exported.toml
   preau export --output json")]
 pub struct Args {
-    /// Has no effect: an export always has the usual values.
-    #[arg(long, hide = true)]
-    usual: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }

@@ -267,7 +267,7 @@ async fn complete_lesson(
         [only] if region.is_empty() => Some(only),
         _ => live.in_force.region(region),
     };
-    let Some(own) = own.filter(|_| live.version >= 7) else {
+    let Some(own) = own else {
         return Ok(None);
     };
     let known = cluster

@@ -5,7 +5,6 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use admin::budget_file::audit_event::lacks_values;
 use admin::cluster::{self, Cluster, Minutes};
 use admin::diagnosis::history_losses;
 use admin::failure::Failure;
@@ -181,9 +180,6 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let whole_trail = trail.await.inspect_err(|error| {
         eprintln!("The report lacks what was changed and by whom, and past bookings: {error}");
     });
-    if whole_trail.iter().flatten().any(lacks_values) {
-        warn("until all nodes are upgraded, the report lacks past bookings and changes of limits");
-    }
     let trail = whole_trail.as_ref().ok().map(|all| {
         let in_time = all.iter().filter(|it| it.unix_ms < args.to.unix_ms());
         Vec::from_iter(in_time.cloned())

@@ -144,8 +144,6 @@ impl Interface {
         preau_with(&["plan", "-f", "-"], file).ok();
         self.add("settings of apply # [[pool]]", ["lowered"]);
         self.add("settings of apply [pool.session]", ["min_s"]);
-        preau_with(&["pool", "set", "--session-min-s", "1", "--help"], "").ok();
-        self.add("flags of pool set", ["--session-min-s"]);
     }
 
     fn add_metrics(&mut self) {

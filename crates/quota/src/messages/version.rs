@@ -37,7 +37,7 @@ use crate::messages::settings::edit::Edit;
 /// Version at which every log starts.
 pub const FIRST_VERSION: u8 = 1;
 /// Oldest version at which a cluster serves: the last release's. Older ones are only replayed.
-pub const OLDEST_SERVED_VERSION: u8 = 6;
+pub const OLDEST_SERVED_VERSION: u8 = 7;
 /// Newest version that this release supports.
 pub const NEWEST_VERSION: u8 = 7;
 

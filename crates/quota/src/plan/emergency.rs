@@ -76,9 +76,7 @@ impl LivePool {
         if let Some(slots) = slots {
             limits = match place.region {
                 Some(_) => limits.with(emergency_limit(place), Some(slots)),
-                None if self.version >= 7 && slots < MAX_SLOTS => {
-                    limits.with(Setting::Capacity, Some(slots))
-                }
+                None if slots < MAX_SLOTS => limits.with(Setting::Capacity, Some(slots)),
                 // The cluster would take this as it is, even above the usual capacity.
                 None => limits.with(Setting::Capacity, Some(slots.min(self.usual_capacity()))),
             };

@@ -14,8 +14,6 @@ use crate::state::revisions::Revision;
 /// The layers of a pool. Times are in seconds since 1970 (UTC).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LivePool {
-    /// The cluster version, or 0 if a node of release 0.6.0 has answered.
-    pub version: u8,
     /// The lowest layer. Its regions are sorted by name.
     pub budget: PoolBudget,
     /// The values in force, without the calendar. Its regions are sorted by name.

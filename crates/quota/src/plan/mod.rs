@@ -6,5 +6,5 @@ mod edits;
 mod emergency;
 pub(crate) mod limit;
 pub(crate) mod live;
-mod released;
+mod stored_changes;
 mod update;

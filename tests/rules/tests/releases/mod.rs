@@ -22,11 +22,12 @@ fn main() {
 fn source(cluster_version: u8) -> String {
     let source = format!("{}{MAIN}", include_str!("replay.rs"));
     // Up to release 0.6.0, the default state has version 1.
-    let source = source.replace("State::at_version(1)", "State::default()");
+    let by_default = source.replace("State::at_version(1)", "State::default()");
     match cluster_version {
-        1 | 2 => source
+        1 | 2 => by_default
             .replace("LogEntry", "Batch")
             .replace("apply_entry", "apply"),
+        3..=6 => by_default,
         _ => source,
     }
 }

@@ -126,7 +126,6 @@ impl Update<'_> {
             edits.push(pool.change(&Place::default(), Layer::Budget).into());
         }
         edits.extend(self.edits(live, [&stored, &from, &to])?);
-        let edits = live.request(edits);
         check_size(&edits)?;
         let mut diff = Diff::between(&from, &to);
         diff.leave_alone(file, &to);

@@ -222,7 +222,7 @@ impl Set {
                 && now_s() < it.until_unix_s
                 && given.as_ref().map_or(self.pass, |class| *class == it.class)
         });
-        let completes_pass = pass.is_some() && !self.on_top && read.cluster_version >= 7;
+        let completes_pass = pass.is_some() && !self.on_top;
         if !(self.pass || completes_pass || known.is_some()) {
             return Ok(None);
         }

@@ -60,7 +60,7 @@ impl Limits {
                 if (place.region.is_none() || place.host_name().is_some() && slots < MAX_SLOTS)
                     && slots >= most =>
             {
-                let later = match pool.version >= 7 && slots < MAX_SLOTS && slots > most {
+                let later = match slots < MAX_SLOTS && slots > most {
                     true => format!(", and never more than {}", thousands(slots)),
                     false => String::new(),
                 };

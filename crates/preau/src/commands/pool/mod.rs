@@ -151,7 +151,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Command::Show(args) => {
             let cluster = args.cluster.cluster()?;
             let name = cluster.pool_name(&args.name, args.stale).await?;
-            let read = cluster.pools_with_layers(&name, args.stale).await?;
+            let read = cluster.pools(&name, args.stale).await?;
             let layers = Layers::from(&read.live().pop().unwrap_or_default());
             let pool = only_pool(&mut read.into(), &name)?;
             output.show(&Shown { pool, layers }, |it| {

@@ -90,7 +90,6 @@ pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Re
         }
     } else if mode == Mode::Closed
         && !matches!(pool.mode(&place), Mode::Open | Mode::Closed)
-        && pool.version >= 7
         && pool.overridden(Setting::Mode, &place).is_some()
     {
         let stop = Binding::new(&name, pool.override_of(Setting::Mode, &place));

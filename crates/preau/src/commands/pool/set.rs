@@ -2,7 +2,6 @@
 
 use admin::cluster::{self, Live};
 use admin::failure::Failure;
-use admin::flag_values::whole;
 use admin::output::layers::Layers;
 use admin::output::{Output, note};
 use admin::zone::now_s;
@@ -29,9 +28,6 @@ pub struct Args {
     name: String,
     #[command(flatten)]
     settings: Flags<false>,
-    /// Has no effect.
-    #[arg(long, hide = true, value_parser = whole::<u64>(..))]
-    session_min_s: Option<u64>,
     #[command(flatten)]
     cluster: cluster::Args,
 }
