@@ -203,7 +203,7 @@ async fn admin_cannot_lock_all_admins_out() {
         ("apply -f - --prune --dry-run", mistyped),
         ("apply -f - --prune", mistyped),
         (&format!("access revoke {own}"), ""),
-        (&format!("access grant {own} operator"), ""),
+        (&format!("access grant {own} operator --replace"), ""),
     ] {
         let ran = cluster.preau_with(&words(command), input);
         assert!(ran.code == 1 && ran.err.contains("another admin"), "{ran}");

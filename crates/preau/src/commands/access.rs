@@ -1,15 +1,20 @@
 //! `preau access`: who may do what.
 
+use std::collections::BTreeSet;
+
 use admin::budget_file::access::{ROLES, parse_role, role_name};
 use admin::cluster::{self, Changed, Cluster};
 use admin::failure::Failure;
 use admin::output::{Output, note, table, thousands};
+use api::status::Reason;
 use api::v1;
-
 use clap::Subcommand;
 use input::name;
 use quota::{AccessEntry, Change, Edit, Role};
 use serde::Serialize;
+
+/// A grant is tried this many times while others change the budget.
+const MAX_TRIES: usize = 32;
 
 /// Give roles to callers, take them away, and list them.
 ///
@@ -40,11 +45,16 @@ enum Command {
     List(List),
 }
 
-/// Give a caller a role. It replaces the role that the caller had.
+/// Give a caller a role.
+///
+/// A caller has one role, so name all of its regions in one command. A grant that would take a
+/// right or a region away is refused, unless you pass --replace.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Example:
-  preau access grant gate.normandie front-end --pool ent --region normandie")]
+Examples:
+  preau access grant gate.normandie front-end --pool ent --region normandie
+  preau access grant gate.ouest front-end --region normandie --region bretagne
+  preau access grant marie viewer --replace")]
 struct Grant {
     /// The caller's name, as in its certificate. Capitals count only in a URI.
     name: String,
@@ -57,6 +67,9 @@ struct Grant {
     /// Give the role in this region only. Repeat for each.
     #[arg(long = "region", value_name = "REGION")]
     regions: Vec<String>,
+    /// Replace the caller's role, even if it loses a right or a region. Leases there end when they expire.
+    #[arg(long)]
+    replace: bool,
     /// Take a pool or region that does not exist yet, even in place of the caller's present role.
     #[arg(long)]
     force: bool,
@@ -156,33 +169,79 @@ async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
         regions: spelled("region", &args.regions, &regions, &mut unknown),
         pools,
     };
-    let done = format!("{:?} has the role {}", entry.name, role_name(entry.role));
-    // An earlier role may be news to the admin, but must not keep this one from being given.
-    let mut before = cluster.access().await.unwrap_or_default();
-    before.retain(|it| it.name == entry.name && *it != entry);
-    for why in unknown.iter().filter(|_| !args.force) {
-        // A script may create the name on its next line. But a typo must not cut a gate off.
-        if !before.is_empty() {
-            let why = format!(
-                "{why}, and {:?} would lose the role that it has",
-                entry.name
-            );
-            return Err(Failure::usage(why).hint("Correct the name, or pass --force."));
+    let done = format!("{:?} has the role {}", entry.name, described(&entry));
+    let mut tries = 1;
+    let (changed, before) = loop {
+        // The revision is read first, so that two grants at once can't overwrite each other.
+        let revision = cluster
+            .ask(&v1::ListAccessRequest::default())
+            .await?
+            .revision;
+        let all = cluster.access().await?;
+        let before = all.into_iter().find(|it| it.name == entry.name);
+        if let Some(before) = before.as_ref().filter(|it| !entry.includes(it)) {
+            refuse_loss(args, before, &entry, unknown.first())?;
         }
+        let edit = Edit::from(Change::SetAccess(entry.clone()));
+        match cluster.send([edit], revision).await {
+            Err(why) if why.is(Reason::RevisionMismatch) && tries < MAX_TRIES => tries += 1,
+            changed => break (changed?, before),
+        }
+    };
+    for why in unknown.iter().filter(|_| !args.force) {
+        // A script may create the name on its next line.
         note(&format!(
             "{why} (create it with exactly this spelling; --force silences this warning)"
         ));
     }
-    let changed = cluster
-        .send([Edit::from(Change::SetAccess(entry))], 0)
-        .await?;
-    for it in before {
-        let (role, pools, regions) = (role_name(it.role), all(&it.pools), all(&it.regions));
-        note(&format!(
-            "this replaces the role {role} (pools: {pools}; regions: {regions})"
-        ));
+    if let Some(before) = before.filter(|it| *it != entry) {
+        note(&format!("this replaces the role {}", described(&before)));
     }
     output.show(&changed, |changed| changed.text(&done))
+}
+
+/// Refuses a grant that takes something away, unless the admin means it. `unknown` describes a pool
+/// or region of the new role that does not exist.
+fn refuse_loss(
+    args: &Grant,
+    before: &AccessEntry,
+    after: &AccessEntry,
+    unknown: Option<&String>,
+) -> Result<(), Failure> {
+    let (name, role) = (&before.name, described(before));
+    if let Some(why) = unknown.filter(|_| !args.force) {
+        let why = format!("{why}, and {name:?} would lose the role that it has");
+        return Err(Failure::usage(why).hint("Correct the name, or pass --replace and --force."));
+    }
+    if args.replace {
+        return Ok(());
+    }
+    let why = format!("{name:?} has the role {role}, and this grant would take some of it away");
+    let mut hint = "To take it away, pass --replace.".to_owned();
+    if before.role == after.role {
+        let pools = flags_for_both("pool", &before.pools, &after.pools);
+        let regions = flags_for_both("region", &before.regions, &after.regions);
+        let role = role_name(after.role);
+        hint += &format!(" To keep it, run: preau access grant {name} {role}{pools}{regions}");
+    }
+    Err(Failure::operation(why).hint(&hint))
+}
+
+/// Returns the flags for the pools or regions of two lists. An empty list means all.
+fn flags_for_both(flag: &str, one: &[String], other: &[String]) -> String {
+    if one.is_empty() || other.is_empty() {
+        return String::new();
+    }
+    let names = BTreeSet::from_iter(one.iter().chain(other));
+    String::from_iter(names.into_iter().map(|it| format!(" --{flag} {it}")))
+}
+
+fn described(entry: &AccessEntry) -> String {
+    let (pools, regions) = (all(&entry.pools), all(&entry.regions));
+    format!(
+        "{} (pools: {pools}; regions: {regions})",
+        role_name(entry.role)
+    )
 }
 
 async fn revoke(args: &Revoke, output: Output) -> Result<(), Failure> {

@@ -155,7 +155,7 @@ async fn commands_find_names_in_any_spelling() {
     assert!(run("access list").ok().contains(" reunion"));
     let slip = run("access grant gate front-end --region reunion").failed(2);
     assert!(slip.contains(near) && slip.contains("--force"), "{slip}");
-    let forced = run("access grant gate front-end --region reunion --force");
+    let forced = run("access grant gate front-end --region reunion --replace --force");
     assert!(
         forced.code == 0 && !forced.err.contains("reunion"),
         "{forced:?}"

@@ -59,6 +59,20 @@ impl AccessEntry {
         self.has_pool(pool) && (self.regions.is_empty() || region.is_some_and(in_region))
     }
 
+    /// Whether this entry allows everything that `other` allows.
+    pub fn includes(&self, other: &Self) -> bool {
+        let covers = |own: &[String], others: &[String]| {
+            own.is_empty() || !others.is_empty() && others.iter().all(|it| own.contains(it))
+        };
+        let has_role = match other.role {
+            // Every role reads everywhere.
+            Role::Viewer => return true,
+            Role::Operator => matches!(self.role, Role::Operator | Role::Admin),
+            Role::FrontEnd | Role::Admin => self.role == other.role,
+        };
+        has_role && covers(&self.pools, &other.pools) && covers(&self.regions, &other.regions)
+    }
+
     pub(crate) fn is_front_end_of(&self, pool: &str, region: &str) -> bool {
         self.role == Role::FrontEnd && self.has(pool, Some(region))
     }
