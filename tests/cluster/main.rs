@@ -27,6 +27,7 @@ mod outage;
 mod outside_program;
 mod pause_and_calendar;
 mod python_client;
+mod revocations;
 mod roles;
 mod simulator_agreement;
 mod slips;

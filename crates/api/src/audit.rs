@@ -72,6 +72,10 @@ impl From<AuditEvent> for Event {
                 removed: it.removed,
                 names: it.names.into_iter().map(Into::into).collect(),
             }),
+            AuditEvent::CertificatesRevoked { name, count } => {
+                let name = name.unwrap_or_default();
+                Self::CertificatesRevoked(v1::CertificatesRevoked { name, count })
+            }
             AuditEvent::LongChange(setting) => Self::LongChange(v1::LongChange {
                 setting: Some(setting.into()),
             }),

@@ -4,6 +4,7 @@
 pub mod accounts;
 mod audit;
 mod calendar;
+mod certificates;
 mod change;
 mod class;
 pub mod codec;

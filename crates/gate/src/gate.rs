@@ -124,6 +124,10 @@ impl Gate {
             .as_deref()
             .map(LeaseFile::open)
             .transpose()?;
+        if let (Some(tls), Some(lease_file)) = (&node_tls, &config.lease_file) {
+            let revoked = tls.credentials().revoked();
+            revoked.keep_in(lease_file.with_added_extension("revoked"));
+        }
         let settings_given = config.clone();
         let last_name = || lease_file.as_ref()?.holder();
         config.name = config.name.or_else(last_name);

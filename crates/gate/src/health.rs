@@ -1,4 +1,5 @@
-//! Tells the log and the cluster's leader of the gate's problems.
+//! Tells the log and the cluster's leader of the gate's problems. The leader's answers bring
+//! operators' questions, and revoked certificates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
 use api::health::MAX_PROBLEMS;
-use api::v1::{GateProblem, GateQuestion, ReportHealthRequest};
+use api::v1::{GateProblem, ReportHealthRequest, ReportHealthResponse};
 use client::{FrontEnd, LeaseFile, Nodes};
 use front_end::queue::Unused;
 use tokio::sync::watch;
@@ -90,12 +91,16 @@ impl Health {
                 tracing::warn!(code = it.code, why = it.text, "the gate has a problem");
             }
             logged = codes(&report.problems);
-            let (question, refusal) = match &nodes {
+            let (response, refusal) = match &nodes {
                 Some(nodes) => send(nodes, &report).await,
-                None => (None, None),
+                None => Default::default(),
             };
+            if let (Some(tls), Some(revoked)) = (&self.node_tls, &response.revoked) {
+                tls.credentials().revoked().learn(&revoked.into());
+                report.revoked_checksum = response.revoked_checksum;
+            }
             room.trials.update(None);
-            report.answer = question.map(|it| operators::answer(room, it));
+            report.answer = response.question.map(|it| operators::answer(room, it));
             if report.answer.is_some() {
                 continue;
             }
@@ -275,12 +280,15 @@ fn unused(front_end: &FrontEnd) -> Unused {
     front_end.shared().with(|gate, _| gate.queue.unused())
 }
 
-/// Sends a report, and returns a question or a refusal's code. The lease's task logs an outage.
-async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> (Option<GateQuestion>, Option<Code>) {
+/// Sends a report, and returns its answer or a refusal's code. The lease's task logs an outage.
+async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> (ReportHealthResponse, Option<Code>) {
     let code = match nodes.ask((REPORT_EVERY, SLOW_REPORT), report).await {
-        Ok(response) => return (response.question, None),
+        Ok(response) => return (response, None),
         Err(status) => status.code(),
     };
     let refusals = [Code::PermissionDenied, Code::InvalidArgument];
-    (None, refusals.contains(&code).then_some(code))
+    (
+        ReportHealthResponse::default(),
+        refusals.contains(&code).then_some(code),
+    )
 }

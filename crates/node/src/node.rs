@@ -114,6 +114,10 @@ impl Node {
         };
         refuse_diverged(&config.data_dir)?;
         let disk = Replica::open(&config).await?;
+        if let Some(tls) = &tls {
+            let revoked = tls.credentials().revoked();
+            revoked.keep_in(config.data_dir.join("revoked"));
+        }
         let connector = Connector {
             tls,
             ..Connector::default()
@@ -199,7 +203,14 @@ impl Node {
         let advertised = advertised.unwrap_or_else(|| address.to_string());
         let data_dir = history.is_some().then(|| config.data_dir.clone());
         let version = config.max_cluster_version;
-        let gossip = Gossip::new(replica.clone(), version, advertised.clone(), data_dir);
+        let credentials = recognition.as_ref().map(|it| it.credentials.clone());
+        let gossip = Gossip::new(
+            replica.clone(),
+            version,
+            advertised.clone(),
+            data_dir,
+            credentials,
+        );
         let context = Context::new(
             replica.clone(),
             gossip.clone(),

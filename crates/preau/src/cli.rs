@@ -143,7 +143,7 @@ impl Cli {
             Command::Plan(args) => block_on(plan::run(args, output)),
             Command::Holder(args) => block_on(holder::run(args, output)),
             Command::Lease(args) => block_on(lease::run(args, output)),
-            Command::Cert(args) => cert::run(args, output),
+            Command::Cert(args) => block_on(cert::run(args, output)),
             Command::Access(args) => block_on(access::run(args, output)),
             Command::Pass(args) => block_on(pass::run(args, output)),
             Command::Audit(args) => block_on(audit::run(args, output)),

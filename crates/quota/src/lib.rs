@@ -105,6 +105,7 @@ pub use messages::reply::{
     Admission, CalendarRun, ClaimState, ClassMode, Configured, Grant, HolderRemoved, Outcome,
     OverCapacity, QueueGrant, Reply, Returned,
 };
+pub use messages::revocations::{CertificateId, CertificateSet, Revoke};
 pub use messages::schedule::{Schedule, Step};
 pub use messages::settings::access::{AccessEntry, Role};
 pub use messages::settings::budget::{Budget, PoolBudget, RegionBudget};
@@ -130,6 +131,7 @@ pub use plan::limit::Limit;
 pub use plan::live::{LivePool, Override};
 pub use state::State;
 pub use state::revisions::Revision;
+pub use state::revocations::Revocations;
 pub use view::audit::{AuditFilter, Starts};
 pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::hosts::HostView;

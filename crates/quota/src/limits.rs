@@ -63,6 +63,14 @@ pub const MAX_BUCKETS: usize = 128;
 pub const MAX_REASON_BYTES: usize = 256;
 /// Most names in the access list.
 pub const MAX_ACCESS: usize = 4_096;
+/// Most revoked certificates. With the three limits below, they all fit into one log entry.
+pub const MAX_REVOKED: usize = 50_000;
+/// Most authorities of revoked certificates.
+pub const MAX_ISSUERS: usize = 256;
+/// Most bytes in the name of such an authority.
+pub const MAX_ISSUER_BYTES: usize = 1_024;
+/// Most bytes in a certificate's serial number. RFC 5280 allows 20, and some authorities use more.
+pub const MAX_SERIAL_BYTES: usize = 32;
 /// Most bytes in a name of the access list.
 pub const MAX_CALLER_BYTES: usize = 256;
 /// Most pools, and most regions, of one entry in the access list.

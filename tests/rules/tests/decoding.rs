@@ -255,8 +255,8 @@ fn errors_name_what_is_wrong_with_a_batch() {
     check(b"", "batch is damaged: it is empty");
     check(b"\0", "batch is damaged: its format is 0");
     check(
-        b"\x08",
-        "batch is of format 8, and this version reads up to 7: upgrade this node",
+        b"\x09",
+        "batch is of format 9, and this version reads up to 8: upgrade this node",
     );
     check(
         &[batch(), vec![0, 0]].concat(),

@@ -5,6 +5,7 @@
 //! because every later version has to read the same bytes. For a new format, add stories: `UPDATE_GOLDEN=1` writes the files that
 //! are missing.
 
+mod certificates;
 mod classes;
 mod layers;
 mod lessons;
@@ -17,7 +18,8 @@ use std::path::PathBuf;
 
 use quota::{CallerId, Command, Edit, LeaseId, LogEntry, State};
 
-const NAMES: [&str; 15] = [
+const NAMES: [&str; 16] = [
+    "certificates",
     "lessons",
     "access",
     "allocator",
@@ -119,6 +121,7 @@ fn logs_and_snapshots_of_each_version_keep_their_meaning() {
 #[test]
 fn stories_of_the_newest_version_are_recorded() {
     let stories = [
+        ("certificates", certificates::story(), certificates::tail()),
         ("classes", classes::story(), classes::tail()),
         ("layers", layers::story(), layers::tail()),
         ("lessons", lessons::story(), lessons::tail()),
@@ -148,7 +151,7 @@ fn golden_logs_have_every_command_and_change() {
     let commands = Vec::from_iter(proposals.map(|it| it.command));
     assert_eq!(
         HashSet::<_>::from_iter(commands.iter().map(discriminant)).len(),
-        18
+        19
     );
     let edits = commands.iter().filter_map(|command| match command {
         Command::EditBudget(request) => Some(&request.changes),

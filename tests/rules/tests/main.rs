@@ -20,5 +20,6 @@ mod largest_numbers;
 mod queues;
 mod refusals;
 mod releases;
+mod revocations;
 mod scenarios;
 mod token_claims;

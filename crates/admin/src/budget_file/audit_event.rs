@@ -100,6 +100,7 @@ impl Event {
                 event
             }
             Some(Recorded::LessonsChanged(it)) => Self::lessons(&it),
+            Some(Recorded::CertificatesRevoked(it)) => Self::certificates_revoked(&it),
             Some(Recorded::LongChange(change)) => Self::long_change(change.setting),
             Some(Recorded::CalendarEntryRun(run)) => {
                 let mut event = Self::changed(run.before, run.after);
@@ -188,6 +189,20 @@ impl Event {
             ..event
         }
         .until(after.layer.until_s())
+    }
+
+    fn certificates_revoked(it: &v1::CertificatesRevoked) -> Self {
+        let count = crate::output::counted(it.count, "certificate");
+        let what = match &*it.name {
+            "" => format!("{count} revoked by a node's list"),
+            name => format!("caller {name:?}: {count} revoked"),
+        };
+        let event = Self {
+            what,
+            is_about_access: true,
+            ..Self::default()
+        };
+        event.titled(("certificats révoqués", "certificates revoked"))
     }
 
     fn lessons(it: &v1::LessonsChanged) -> Self {

@@ -125,7 +125,8 @@ impl Cluster {
     /// Returns how many certificates the list beside the caller's authority revokes.
     pub(crate) fn revoked(&self) -> api::v1::Revocations {
         let tls = self.options.connector.tls.as_ref();
-        tls.map(|it| it.credentials().revoked()).unwrap_or_default()
+        tls.map(|it| it.credentials().revoked().count())
+            .unwrap_or_default()
     }
 
     /// Returns the nodes' addresses, with those learnt from other nodes.

@@ -118,6 +118,11 @@ impl Args {
         args
     }
 
+    /// Whether the flags name a certificate, as they do for a cluster that uses TLS.
+    pub fn has_certificate(&self) -> bool {
+        self.identity.has_files()
+    }
+
     /// Returns how to connect.
     pub fn options(&self) -> Result<Options, Failure> {
         let mut options = self.identity.options()?;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
+use quota::CertificateSet;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
     DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
@@ -16,7 +17,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, CertificateRevocationListD
 use webpki::{BorrowedCertRevocationList, EndEntityCert, KeyUsage};
 
 use crate::tls::files::Files;
-use crate::tls::revocations::hex;
+use crate::tls::revocations::{entries, hex};
 
 /// Start of every authority's common name, or all of it.
 const COMMON_NAME: &str = "Preau certificate authority";
@@ -249,6 +250,15 @@ impl Authority {
         };
         params.signed_by(&self.issuer)?.pem()
     }
+}
+
+/// Returns the certificates of a revocation list in PEM.
+///
+/// # Errors
+/// If the list is malformed.
+pub fn listed(list: &str) -> Result<CertificateSet, Error> {
+    let list = CertificateRevocationListDer::from_pem_slice(list.as_bytes());
+    entries(&list.map_err(|_| Error::CouldNotParseCertificate)?).map_err(malformed)
 }
 
 /// Makes a P-256 key. rcgen's default is P-384, whose signatures cost several times as much, and

@@ -5,24 +5,29 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use quota::CertificateId;
 use text_file::errands::Errands;
-use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
+use tokio_rustls::rustls::client::danger::ServerCertVerifier;
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier};
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::pki_types::{
+    CertificateDer, CertificateRevocationListDer, ServerName, UnixTime,
+};
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
-use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use tokio_rustls::rustls::server::{
+    NoServerSessionStorage, VerifierBuilderError, WebPkiClientVerifier,
+};
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{
-    CertRevocationListError, CertificateError, ClientConfig, Error, RootCertStore, ServerConfig,
+    CertRevocationListError, ClientConfig, Error, RootCertStore, ServerConfig,
 };
 use webpki::{EndEntityCert, KeyUsage};
 
 use crate::tls::check::{EXPIRED, NOT_VALID_YET, Usage, fault};
 use crate::tls::files::{self, Files, Stamp, TlsError};
 use crate::tls::names::Names;
-use crate::tls::revocations::{self, List};
-use crate::v1::Revocations;
+use crate::tls::revocations::{self, Revoked, id_of};
+use crate::tls::verifier::Verifier;
 
 /// How often to look for changed files.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -42,6 +47,7 @@ struct Shared {
     files: Files,
     /// The names by which others call this process, if it is a server.
     server_names: Vec<ServerName<'static>>,
+    revoked: Revoked,
     current: Mutex<Current>,
 }
 
@@ -59,10 +65,9 @@ struct Loaded {
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
     callers: Arc<dyn ClientCertVerifier>,
-    servers: Arc<WebPkiServerVerifier>,
+    servers: Arc<dyn ServerCertVerifier>,
     own: Chain,
-    lists: Vec<List>,
-    revoked: Revocations,
+    revoked: Revoked,
     expires: Option<SystemTime>,
 }
 
@@ -90,11 +95,13 @@ impl Credentials {
         server_names: Vec<ServerName<'static>>,
     ) -> Result<Self, TlsError> {
         let stamp = files.stamp();
-        let loaded = Loaded::read(&files, &[])?;
+        let revoked = Revoked::default();
+        let loaded = Loaded::read(&files, &revoked)?;
         Ok(Self(
             Arc::new(Shared {
                 files,
                 server_names,
+                revoked,
                 current: Mutex::new(Current {
                     loaded,
                     stamp,
@@ -122,9 +129,14 @@ impl Credentials {
         self.current().reloads
     }
 
-    /// Returns how many certificates this process knows to be revoked.
-    pub fn revoked(&self) -> Revocations {
-        self.current().loaded.revoked.clone()
+    /// Returns the certificates that this process knows to be revoked.
+    pub fn revoked(&self) -> &Revoked {
+        &self.0.revoked
+    }
+
+    /// Returns the id of the certificate that this process shows.
+    pub fn own_id(&self) -> Option<CertificateId> {
+        self.current().loaded.own_id()
     }
 
     /// Whether a caller that has shown these certificates would still be accepted.
@@ -199,8 +211,7 @@ impl Shared {
         if stamp == self.lock().stamp && !is_due {
             return;
         }
-        let lists = self.lock().loaded.lists.clone();
-        let read = Loaded::read(&self.files, &lists);
+        let read = Loaded::read(&self.files, &self.revoked);
         let mut current = self.lock();
         let read = read.and_then(
             |new| match new.worse_than(&current.loaded, &self.server_names) {
@@ -261,6 +272,10 @@ impl Loaded {
         self.own.first().map(Names::of).unwrap_or_default()
     }
 
+    fn own_id(&self) -> Option<CertificateId> {
+        self.own.first().and_then(id_of)
+    }
+
     fn own_fault(&self) -> Option<String> {
         let nameless = self
             .names()
@@ -268,20 +283,20 @@ impl Loaded {
             .next()
             .is_none()
             .then_some("it has no DNS name or URI among its alternative names");
+        let revoked = self.revoked.contains(&self.own_id()?);
         fault(self.own.first()?, Usage::Client)
             .or(nameless)
+            .or(revoked.then_some("it is revoked"))
             .map(str::to_owned)
     }
 
     /// Returns the first check that these files fail, and the old ones pass.
     fn worse_than(&self, old: &Self, server_names: &[ServerName<'_>]) -> Option<String> {
-        // A list that revokes this very certificate must apply: a thief may have its key.
-        let revoked = Error::InvalidCertificate(CertificateError::Revoked);
         let mut ends = server_names.iter().map(Some).chain([None]);
         let refused = ends.find_map(|name| {
             let error = old.verify(name).ok().and(self.verify(name).err())?;
             let role = name.map_or("a caller".into(), ServerName::to_str);
-            (error != revoked || self.own != old.own).then(|| format!("as {role}: {error}"))
+            Some(format!("as {role}: {error}"))
         });
         let (before, names) = (old.names(), self.names());
         let is_renamed = before.iter().all(|name| names.find(name).is_none());
@@ -294,7 +309,8 @@ impl Loaded {
             .or(lost)
     }
 
-    fn read(files: &Files, earlier_lists: &[List]) -> Result<Self, TlsError> {
+    /// Adds the revocation list to `revoked`, even if the files are not used afterwards.
+    fn read(files: &Files, revoked: &Revoked) -> Result<Self, TlsError> {
         let refuse = |field, path: &std::path::Path, why: String, expected| TlsError {
             field,
             path: path.into(),
@@ -310,38 +326,23 @@ impl Loaded {
                 refuse("tls.ca", &files.ca, error.to_string(), expected)
             })?;
         }
-        let bad_lists = |error: &dyn fmt::Display| {
-            let expected = "revocation lists (CRL) of the authorities in tls.ca";
-            refuse("tls.crl", &files.list(), error.to_string(), expected)
-        };
         let roots = Arc::new(roots);
-        // A list concerns the certificates of its own authority. Certificates of other authorities stay valid.
-        let callers = |crls: Vec<List>| {
-            WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
-                .with_crls(crls)
-                .only_check_end_entity_revocation()
-                .allow_unknown_revocation_status()
-                .build()
-        };
         let own = files::certificates("tls.cert", &files.cert)?;
-        // webpki knows an authority by its name, so a namesake's list would refuse every caller.
-        let is_foreign = |list: &List| {
-            let forged = Error::InvalidCertRevocationList(CertRevocationListError::BadSignature);
-            let verifier = callers(vec![list.clone()]).ok();
-            verifier
-                .zip(own.split_first())
-                .is_some_and(|(it, (own, issuers))| {
-                    it.verify_client_cert(own, issuers, UnixTime::now()).err() == Some(forged)
-                })
+        obey_lists(files, &roots, &own, revoked)?;
+        let bad_authorities = |error: VerifierBuilderError| {
+            let expected = "certificates of authorities in PEM";
+            refuse("tls.ca", &files.ca, error.to_string(), expected)
         };
-        let crls = revocations::read(files, earlier_lists, is_foreign)?;
-        let callers = callers(crls.clone()).map_err(|error| bad_lists(&error))?;
-        let servers = WebPkiServerVerifier::builder_with_provider(roots, provider.clone())
-            .with_crls(crls.clone())
-            .only_check_end_entity_revocation()
-            .allow_unknown_revocation_status()
-            .build()
-            .map_err(|error| bad_lists(&error))?;
+        let callers = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
+        let callers = Arc::new(Verifier::<dyn ClientCertVerifier> {
+            chain: callers.build().map_err(bad_authorities)?,
+            revoked: revoked.clone(),
+        });
+        let servers = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
+        let servers = Arc::new(Verifier::<dyn ServerCertVerifier> {
+            chain: servers.build().map_err(bad_authorities)?,
+            revoked: revoked.clone(),
+        });
 
         let key = files::private_key("tls.key", &files.key)?;
         if let Some(expired) = own.first().and_then(expires)
@@ -367,7 +368,8 @@ impl Loaded {
         let mut client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
             .map_err(bad_key)?
-            .with_webpki_verifier(servers.clone())
+            .dangerous()
+            .with_custom_certificate_verifier(servers.clone())
             .with_client_auth_cert(own.clone(), key)
             .map_err(bad_key)?;
         client.alpn_protocols = vec![ALPN.to_vec()];
@@ -379,10 +381,59 @@ impl Loaded {
             servers,
             expires: own.iter().chain(&authorities).filter_map(expires).min(),
             own: own.into(),
-            revoked: revocations::count(&crls),
-            lists: crls,
+            revoked: revoked.clone(),
         })
     }
+}
+
+/// Adds the certificates in the file of revocation lists to `revoked`.
+fn obey_lists(
+    files: &Files,
+    roots: &Arc<RootCertStore>,
+    own: &[CertificateDer<'_>],
+    revoked: &Revoked,
+) -> Result<(), TlsError> {
+    let path = files.list();
+    if files.crl.is_none() && path.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    let refuse = |why: String| TlsError {
+        field: "tls.crl",
+        path: path.clone(),
+        why,
+        expected: "revocation lists (CRL) of the authorities in tls.ca",
+    };
+    for list in files::revocation_lists(&path)? {
+        let entries = revocations::entries(&list).map_err(|error| refuse(error.to_string()))?;
+        if !is_foreign(list, roots, own) {
+            revoked.obey(&entries);
+        } else if files.crl.is_some() {
+            let why = "a list has the name of this process's authority, but not its signature";
+            return Err(refuse(why.into()));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a list has the name of the authority of the `own` chain, but is forged, or from an
+/// earlier authority of that name. webpki checks a list's signature only along with a certificate.
+fn is_foreign(
+    list: CertificateRevocationListDer<'static>,
+    roots: &Arc<RootCertStore>,
+    own: &[CertificateDer<'_>],
+) -> bool {
+    let provider = Arc::new(default_provider());
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider)
+        .with_crls([list])
+        .only_check_end_entity_revocation()
+        .allow_unknown_revocation_status()
+        .build();
+    let (Ok(verifier), [own, issuers @ ..]) = (verifier, own) else {
+        return false;
+    };
+    let forged = Error::InvalidCertRevocationList(CertRevocationListError::BadSignature);
+    let verified = verifier.verify_client_cert(own, issuers, UnixTime::now());
+    verified.err() == Some(forged)
 }
 
 /// When a certificate expires. `None` if it never does, or is malformed.
@@ -538,12 +589,15 @@ mod tests {
             &authority.revocation_list(&leaked).unwrap(),
         );
         assert!(!accepts());
+        let older = authority.revocation_list(&[]).unwrap();
+        write(dir.path(), "crl.pem", &older);
+        assert!(!accepts());
         let other = Authority::new(10).unwrap();
         write(dir.path(), "crl.pem", &other.revocation_list(&[]).unwrap());
         assert!(!accepts());
         std::fs::remove_file(dir.path().join("crl.pem")).unwrap();
         assert!(!accepts());
-        assert_eq!(credentials.revoked().beyond(&Revocations::default()), 1);
+        assert_eq!(credentials.revoked().count().beyond(&Default::default()), 1);
     }
 
     #[test]

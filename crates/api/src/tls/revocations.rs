@@ -1,49 +1,155 @@
-//! Chooses the revocation lists that a process obeys.
+//! The certificates that a process knows to be revoked, from its list and from the cluster.
+//!
+//! They only accumulate: a list that is deleted, or replaced by an older one, lets no key back in.
 
-use tokio_rustls::rustls::pki_types::CertificateRevocationListDer;
-use webpki::{BorrowedCertRevocationList, CertRevocationList};
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use crate::tls::files::{self, Files, TlsError};
-use crate::v1::Revocations;
+use prost::Message as _;
+use quota::{CertificateId, CertificateSet};
+use text_file::Readers;
+use text_file::errands::Errands;
+use tokio_rustls::rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
+use webpki::{BorrowedCertRevocationList, CertRevocationList, EndEntityCert};
 
-pub(super) type List = CertificateRevocationListDer<'static>;
+use crate::v1;
 
-/// Returns the lists of the file, and those from `before` whose authority has none in it. A file
-/// that is deleted, or replaced by another authority's, thus lets no revoked key back in.
-///
-/// Leaves out a list that `is_foreign`, unless the settings name its file.
-pub(super) fn read(
-    files: &Files,
-    before: &[List],
-    is_foreign: impl Fn(&List) -> bool,
-) -> Result<Vec<List>, TlsError> {
-    let path = files.list();
-    let mut lists = match files.crl.is_some() || path.symlink_metadata().is_ok() {
-        true => files::revocation_lists(&path)?,
-        false => Vec::new(),
-    };
-    lists.retain(|it| files.crl.is_some() || !is_foreign(it));
-    let issuers = Vec::from_iter(lists.iter().map(issuer));
-    let is_kept = |it: &&List| !issuers.contains(&issuer(it)) && !is_foreign(it);
-    lists.extend(before.iter().filter(is_kept).cloned());
-    Ok(lists)
+/// Most certificates of a list that goes into the log. The list of a public authority can have
+/// millions, and would leave no room for the cluster's own revocations.
+const MAX_SHARED_LIST: usize = 20_000;
+
+/// The revoked certificates. Cheap to clone; clones share them.
+#[derive(Clone, Default)]
+pub struct Revoked(Arc<Shared>, Errands);
+
+#[derive(Default)]
+struct Shared {
+    known: RwLock<Known>,
+    changes: AtomicU64,
+    /// Keeps [`Known::shared`] over a restart.
+    file: OnceLock<PathBuf>,
 }
 
-/// Returns how many certificates the lists revoke.
-pub(super) fn count(lists: &[List]) -> Revocations {
-    let mut all = Revocations::default();
-    for list in lists {
-        if let Some((issuer, list)) =
-            issuer(list).zip(BorrowedCertRevocationList::from_der(list).ok())
-        {
-            let entries = (&list).into_iter().take_while(Result::is_ok).count();
-            *all.by_issuer.entry(hex(&issuer)).or_default() += entries as u64;
+#[derive(Default)]
+struct Known {
+    /// Those that are in the cluster's log, or belong there.
+    shared: CertificateSet,
+    /// Those of lists that don't fit into the log.
+    local: CertificateSet,
+}
+
+impl std::fmt::Debug for Revoked {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Revoked").finish_non_exhaustive()
+    }
+}
+
+impl Revoked {
+    /// Whether a certificate is revoked.
+    pub fn contains(&self, id: &CertificateId) -> bool {
+        let known = self.read();
+        known.shared.contains(id) || known.local.contains(id)
+    }
+
+    /// Returns a number that rises with each new revocation.
+    pub fn changes(&self) -> u64 {
+        self.0.changes.load(Ordering::Acquire)
+    }
+
+    /// Adds revocations of the cluster.
+    pub fn learn(&self, certificates: &CertificateSet) {
+        if self.add(certificates, |known| &mut known.shared) {
+            self.save();
         }
     }
-    all
+
+    /// Returns the revocations that belong into the cluster's log, and are not among `logged`.
+    pub fn missing_from(&self, logged: &CertificateSet) -> CertificateSet {
+        self.read().shared.without(logged)
+    }
+
+    /// Returns how many certificates of each authority are revoked.
+    pub fn count(&self) -> v1::Revocations {
+        let known = self.read();
+        let only_local = known.local.without(&known.shared);
+        let mut all = v1::Revocations::default();
+        for (issuer, serials) in known.shared.by_issuer().chain(only_local.by_issuer()) {
+            *all.by_issuer.entry(hex(issuer)).or_default() += serials.len() as u64;
+        }
+        all
+    }
+
+    /// Adds the revocations that an earlier run has saved in a file, and saves new ones there.
+    /// Otherwise a process that restarts would trust a revoked node until it has heard a true one.
+    pub fn keep_in(&self, file: PathBuf) {
+        let saved = std::fs::read(&file).and_then(|it| Ok(v1::CertificateSet::decode(&*it)?));
+        match saved {
+            Ok(saved) => self.learn(&CertificateSet::from(&saved)),
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => {
+                let file = file.display();
+                tracing::warn!(%file, %error, "can't read the saved revocations");
+            }
+        }
+        let _ = self.0.file.set(file);
+        if !self.read().shared.is_empty() {
+            self.save();
+        }
+    }
+
+    /// Adds the certificates of a revocation list.
+    pub(super) fn obey(&self, list: &CertificateSet) {
+        if list.len() <= MAX_SHARED_LIST && list.check().is_ok() {
+            self.learn(list);
+        } else {
+            self.add(list, |known| &mut known.local);
+        }
+    }
+
+    /// Returns whether any certificate is new.
+    fn add(
+        &self,
+        certificates: &CertificateSet,
+        to: fn(&mut Known) -> &mut CertificateSet,
+    ) -> bool {
+        let mut known = self.write();
+        let set = to(&mut known);
+        let new = certificates.without(set);
+        if new.is_empty() {
+            return false;
+        }
+        set.extend(new.iter());
+        self.0.changes.fetch_add(1, Ordering::Release);
+        true
+    }
+
+    /// Writes in the background, because a hung disk must hold up no call.
+    fn save(&self) {
+        let Some(file) = self.0.file.get().cloned() else {
+            return;
+        };
+        let this = self.clone();
+        self.1.submit(move || {
+            let message = v1::CertificateSet::from(&this.read().shared);
+            let saved = text_file::replace(&file, &message.encode_to_vec(), Readers::Owner);
+            if let Err(error) = saved {
+                tracing::warn!(file = %file.display(), %error, "can't save the revocations");
+            }
+        });
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Known> {
+        self.0.known.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Known> {
+        self.0.known.write().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
-impl Revocations {
+impl v1::Revocations {
     /// Returns how many of these revocations `other` lacks, at least.
     pub fn beyond(&self, other: &Self) -> u64 {
         let known = |issuer| other.by_issuer.get(issuer).copied().unwrap_or(0);
@@ -53,11 +159,71 @@ impl Revocations {
     }
 }
 
+/// Returns the authority and the serial number of a certificate. `None` if it is malformed.
+pub fn id_of(certificate: &CertificateDer<'_>) -> Option<CertificateId> {
+    let certificate = EndEntityCert::try_from(certificate).ok()?;
+    Some(CertificateId {
+        issuer: certificate.issuer().to_vec(),
+        serial: certificate.serial().to_vec(),
+    })
+}
+
+/// Returns the certificates of a revocation list.
+pub(super) fn entries(
+    list: &CertificateRevocationListDer<'_>,
+) -> Result<CertificateSet, webpki::Error> {
+    let issuer = CertRevocationList::from(BorrowedCertRevocationList::from_der(list)?);
+    let mut certificates = CertificateSet::default();
+    for entry in &BorrowedCertRevocationList::from_der(list)? {
+        certificates.insert(CertificateId {
+            issuer: issuer.issuer().to_vec(),
+            serial: entry?.serial_number.to_vec(),
+        });
+    }
+    Ok(certificates)
+}
+
 pub(super) fn hex(bytes: &[u8]) -> String {
     Vec::from_iter(bytes.iter().map(|it| format!("{it:02x}"))).concat()
 }
 
-fn issuer(list: &List) -> Option<Vec<u8>> {
-    let list = BorrowedCertRevocationList::from_der(list).ok()?;
-    Some(CertRevocationList::from(list).issuer().to_vec())
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn id(serial: usize) -> CertificateId {
+        CertificateId {
+            issuer: b"authority".to_vec(),
+            serial: serial.to_be_bytes().to_vec(),
+        }
+    }
+
+    #[test]
+    fn long_list_applies_and_stays_out_of_the_log() {
+        let revoked = Revoked::default();
+        revoked.obey(&(0..=MAX_SHARED_LIST).map(id).collect());
+        revoked.obey(&(0..2).map(id).collect());
+        assert!(revoked.contains(&id(MAX_SHARED_LIST)));
+        assert_eq!(revoked.missing_from(&CertificateSet::default()).len(), 2);
+        let counted = revoked.count().beyond(&v1::Revocations::default());
+        assert_eq!(counted, MAX_SHARED_LIST as u64 + 1);
+    }
+
+    #[test]
+    fn next_run_knows_what_this_one_has_learnt_even_after_a_damaged_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("revoked");
+        std::fs::write(&file, "\u{7f}damaged").unwrap();
+        let first = Revoked::default();
+        first.keep_in(file.clone());
+        first.learn(&[id(1)].into_iter().collect());
+        first.1.wait(Duration::from_secs(60));
+
+        let next = Revoked::default();
+        next.keep_in(file);
+        assert!(next.contains(&id(1)) && !next.contains(&id(2)));
+        next.1.wait(Duration::from_secs(60));
+    }
 }

@@ -177,7 +177,7 @@ fn matters(record: &v1::AuditRecord) -> bool {
         Some(Recorded::LongChange(long)) => {
             !matches!(long.setting, Some(long_change::Setting::Access(_)))
         }
-        Some(Recorded::MembersChanged(_)) => false,
+        Some(Recorded::MembersChanged(_) | Recorded::CertificatesRevoked(_)) => false,
         _ => true,
     }
 }

@@ -200,6 +200,10 @@ fn samples() -> Vec<Event> {
         names: vec!["latin".into()],
         ..Default::default()
     }));
+    events.push(Event::CertificatesRevoked(v1::CertificatesRevoked {
+        name: "marie".into(),
+        count: 2,
+    }));
     events.extend(members.map(|change| {
         Event::MembersChanged(v1::MembersChanged {
             change: Some(change),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use api::connect::{COMMENT, NAME};
 use api::health::ANSWER_AGE;
 use api::status::Reason;
+use quota::CertificateId;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};
 
@@ -16,12 +17,17 @@ const FORWARDED: &str = "preau-forwarded";
 /// Metadata keys of a forwarded call: the name and address of its first caller. Only nodes may send them.
 const FORWARDED_NAME: &str = "preau-forwarded-name";
 const FORWARDED_ADDRESS: &str = "preau-forwarded-address";
+/// Metadata keys of a forwarded call: the id of its first caller's certificate.
+const FORWARDED_ISSUER: &str = "preau-forwarded-issuer-bin";
+const FORWARDED_SERIAL: &str = "preau-forwarded-serial-bin";
 
 /// The caller of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Caller {
     /// `None`: this node does not use TLS, so callers have no roles.
     pub name: Option<Arc<str>>,
+    /// The certificate that it has shown to the first node, which may not know of a revocation yet.
+    pub certificate: Option<Arc<CertificateId>>,
     /// Its account on this machine, for the audit trail.
     pub account: Option<Arc<str>>,
     /// The address from which it called the first node.
@@ -57,6 +63,7 @@ impl Caller {
         });
         let caller = Self {
             name: None,
+            certificate: None,
             account,
             address: identity.address,
             comment: comment.map(|comment| String::from_utf8_lossy(&comment).into_owned()),
@@ -83,6 +90,7 @@ impl Caller {
             })?;
             return Ok(Self {
                 name: Some(name.into()),
+                certificate: forwarded_certificate(metadata).map(Arc::new),
                 address: first_address(),
                 ..caller
             });
@@ -102,6 +110,7 @@ impl Caller {
         })?;
         Ok(Self {
             name: Some(name),
+            certificate: certificate.id.clone(),
             ..caller
         })
     }
@@ -121,6 +130,10 @@ impl Caller {
                 metadata.insert(key, value);
             }
         }
+        if let Some(id) = &self.certificate {
+            metadata.insert_bin(FORWARDED_ISSUER, MetadataValue::from_bytes(&id.issuer));
+            metadata.insert_bin(FORWARDED_SERIAL, MetadataValue::from_bytes(&id.serial));
+        }
         if let Some(age_ms) = self.answer_age_ms {
             metadata.insert(ANSWER_AGE, age_ms.into());
         }
@@ -128,6 +141,14 @@ impl Caller {
             metadata.insert_bin(COMMENT, MetadataValue::from_bytes(comment.as_bytes()));
         }
     }
+}
+
+fn forwarded_certificate(metadata: &MetadataMap) -> Option<CertificateId> {
+    let bytes = |key| Some(metadata.get_bin(key)?.to_bytes().ok()?.to_vec());
+    Some(CertificateId {
+        issuer: bytes(FORWARDED_ISSUER)?,
+        serial: bytes(FORWARDED_SERIAL)?,
+    })
 }
 
 /// Lets a call through if a node of this cluster makes it.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::accounts::Account;
 use api::tls::{Chain, Names};
+use quota::CertificateId;
 
 /// The other end of a connection. Requests carry it as an extension.
 #[derive(Debug, Clone, Default)]
@@ -27,6 +28,8 @@ pub(crate) struct Certificate {
     /// Whether it belongs to a node of this cluster.
     pub is_node: bool,
     pub chain: Chain,
+    /// `None` if the certificate is malformed, which no handshake allows.
+    pub id: Option<Arc<CertificateId>>,
     /// When the first one of the chain expires, in seconds since 1970.
     pub expires_s: i64,
     /// Whether it was revoked, or its authority removed, after the connection had opened.
@@ -42,6 +45,7 @@ impl Certificate {
             expires_s: expires.map_or(i64::MAX, jiff::Timestamp::as_second),
             is_node: names.find(peer_name).is_some(),
             default_name: names.default_name().map(Arc::from),
+            id: chain.first().and_then(api::tls::id_of).map(Arc::new),
             names,
             chain,
             is_refused: AtomicBool::new(false),

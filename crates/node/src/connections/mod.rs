@@ -162,13 +162,15 @@ impl Greetings {
 pub(crate) async fn follow_revocations(recognition: Recognition, places: Arc<Places>) {
     let mut tick = interval(CHECK_EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut known = recognition.credentials.reloads();
+    let credentials = &recognition.credentials;
+    let changes = || (credentials.reloads(), credentials.revoked().changes());
+    let mut known = changes();
     loop {
         tick.tick().await;
-        let reloads = recognition.credentials.reloads();
-        if reloads != known {
-            known = reloads;
-            let closed = places.check_again(&recognition.credentials);
+        let now = changes();
+        if now != known {
+            known = now;
+            let closed = places.check_again(credentials);
             tracing::info!(closed, "checked the certificates of all connections again");
         }
     }

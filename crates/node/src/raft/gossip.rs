@@ -1,16 +1,17 @@
 //! News that members exchange beside the log: the cluster versions that they support, checksums
-//! of their states, and how far each disk has been.
+//! of their states, how far each disk has been, and revocations that the log lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::tls::Credentials;
 use api::v1;
 use api::v1::gossip_service_server::GossipService;
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver as _;
-use quota::{Command, NEWEST_VERSION, OLDEST_SERVED_VERSION, State};
+use quota::{CertificateSet, Command, NEWEST_VERSION, OLDEST_SERVED_VERSION, State};
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
@@ -18,6 +19,7 @@ use super::comparison::Comparison;
 use super::membership::MemberError;
 use super::network::PeerRole;
 use super::replica::{Replica, ReplicaError};
+use super::revocations::Revocations;
 use super::types::StoredMembership;
 use super::version::{TooOld, agreed};
 
@@ -37,6 +39,8 @@ struct Shared {
     advertised: String,
     /// `None` on a simulated machine.
     data_dir: Option<PathBuf>,
+    /// `None` without TLS.
+    revocations: Option<Revocations>,
     heard: Mutex<Heard>,
 }
 
@@ -60,9 +64,11 @@ impl Gossip {
         max_version: u64,
         advertised: String,
         data_dir: Option<PathBuf>,
+        credentials: Option<Credentials>,
     ) -> Self {
         let allowed_version = u8::try_from(max_version).unwrap_or(u8::MAX);
         Self(Arc::new(Shared {
+            revocations: credentials.map(|it| Revocations::new(replica.clone(), it)),
             replica,
             allowed_version: allowed_version.min(NEWEST_VERSION),
             advertised,
@@ -76,7 +82,16 @@ impl Gossip {
         let mut leader = self.0.replica.watch_leader();
         loop {
             leader.borrow_and_update();
+            let revocations = self.0.revocations.as_ref();
+            if let Some(revocations) = revocations {
+                revocations.compare_with_log();
+            }
             tokio::join!(self.exchange_with_all(), self.check_own_address());
+            if let Some(revocations) = revocations
+                && self.0.replica.leader().is_some_and(|leader| leader.is_me)
+            {
+                revocations.propose_pending().await;
+            }
             if let Ok(Err(_)) = timeout(EVERY, leader.changed()).await {
                 return;
             }
@@ -139,6 +154,21 @@ impl Gossip {
         }
     }
 
+    /// Refuses a revocation that would leave the cluster without a working majority.
+    pub async fn check_revocation(&self, certificates: &CertificateSet) -> Result<(), MemberError> {
+        let Some(revocations) = &self.0.revocations else {
+            return Ok(());
+        };
+        match revocations.check(certificates).await {
+            Err(MemberError::Refused(_)) => {
+                // The operator may just have given a member a new certificate.
+                self.exchange_with_all().await;
+                revocations.check(certificates).await
+            }
+            checked => checked,
+        }
+    }
+
     /// Returns the newest cluster version that this node's release and settings allow.
     pub fn allowed_version(&self) -> u8 {
         self.0.allowed_version
@@ -186,13 +216,18 @@ impl Gossip {
 
     fn news(&self) -> v1::News {
         let inner = &self.0.replica.inner;
-        v1::News {
+        let mut news = v1::News {
             node_id: inner.disk.node_id(),
             newest_version: NEWEST_VERSION.into(),
             allowed_version: self.0.allowed_version.into(),
             checksums: inner.applied.checksums(),
             acknowledged: inner.rollbacks.all(),
+            ..v1::News::default()
+        };
+        if let Some(revocations) = &self.0.revocations {
+            revocations.add_to(&mut news);
         }
+        news
     }
 
     fn hear(&self, news: &v1::News) {
@@ -202,6 +237,9 @@ impl Gossip {
             return;
         }
         inner.rollbacks.merge(&news.acknowledged, is_member);
+        if let Some(revocations) = &self.0.revocations {
+            revocations.hear(news);
+        }
         let voters: BTreeSet<u64> = members.voter_ids().collect();
         let (member, own) = (news.node_id, inner.applied.checksums());
         let heard = &mut *self.heard();

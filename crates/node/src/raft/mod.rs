@@ -17,6 +17,7 @@ mod network;
 mod proposals;
 mod read_barrier;
 mod replica;
+mod revocations;
 mod rollback;
 mod routine;
 mod status;

@@ -79,13 +79,15 @@ impl Context {
         config: &Config,
         history: Option<Arc<History>>,
     ) -> Self {
+        let credentials = connector.tls.as_ref().map(api::tls::Client::credentials);
+        let revoked = credentials.map(|it| it.revoked().clone());
         Self(Arc::new(Shared {
             replica,
             gossip,
             limiter: RequestLimiter::new(&config.limits),
             turns: Turns::new(&config.limits),
             streams: StreamLimiter::default(),
-            permissions: Permissions::new(config.first_admin.clone()),
+            permissions: Permissions::new(config.first_admin.clone(), revoked),
             calls: CallCounts::default(),
             diagnosis: Arc::default(),
             relay: Relay::default(),

@@ -56,8 +56,14 @@ impl GateService for Gates {
         let here = |context: Context, caller, report| async move {
             context.check_health_report(&caller, &report).await?;
             let question = context.diagnosis.questions.exchange(&report);
+            let revocations = context.replica.with_state(|it| it.revocations().clone());
+            let is_news = revocations.checksum() != report.revoked_checksum;
             context.diagnosis.take_report(Instant::now(), report);
-            Ok(v1::ReportHealthResponse { question })
+            Ok(v1::ReportHealthResponse {
+                question,
+                revoked: is_news.then(|| revocations.certificates().into()),
+                revoked_checksum: revocations.checksum(),
+            })
         };
         self.0.at_leader(request, here).await
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api::v1;
 use api::v1::maintenance_service_server::MaintenanceService;
-use quota::{Command, LeaseId, MemberChange, RegionHealth, Return, Role};
+use quota::{CertificateSet, Command, LeaseId, MemberChange, RegionHealth, Return, Revoke, Role};
 use tonic::{Request, Response, Status};
 
 use super::context::{Context, refuse};
@@ -125,7 +125,10 @@ impl MaintenanceService for Maintenance {
             .tls
             .as_ref()
             .and_then(|it| it.credentials().problem());
-        response.revoked = context.tls.as_ref().map(|it| it.credentials().revoked());
+        response.revoked = context
+            .tls
+            .as_ref()
+            .map(|it| it.credentials().revoked().count());
         (response.problem, response.callers) = (problem.unwrap_or_default(), places.callers());
         context.replica.with_state(|state| {
             response.callers.retain(|it| {
@@ -135,6 +138,25 @@ impl MaintenanceService for Maintenance {
             });
         });
         Ok(Response::new(response))
+    }
+
+    async fn revoke_certificates(
+        &self,
+        request: Request<v1::RevokeCertificatesRequest>,
+    ) -> Result<Response<v1::RevokeCertificatesResponse>, Status> {
+        let here = |context: Context, caller, message: v1::RevokeCertificatesRequest| async move {
+            let certificates = CertificateSet::from(&message.certificates.unwrap_or_default());
+            let revoke = Revoke {
+                name: Some(message.name),
+                certificates: certificates.clone(),
+            };
+            let proposal = context.prepare(&caller, revoke.into()).await?;
+            let checked = context.gossip.check_revocation(&certificates).await;
+            checked.map_err(|error| context.member_failed(error))?;
+            context.submit(&caller, proposal).await?;
+            Ok(v1::RevokeCertificatesResponse {})
+        };
+        self.0.at_leader(request, here).await
     }
 
     async fn describe_history(

@@ -214,6 +214,7 @@ impl Context {
                 | Command::RemoveHolder(_)
                 | Command::RecordMembers(_)
                 | Command::Restore(_)
+                | Command::Revoke(_)
                 | Command::SetLessons(_)
         );
         let origin = is_operators.then(|| {
@@ -267,7 +268,11 @@ impl Context {
         let name = caller.name.as_deref().unwrap_or_default();
         let status = match refusal {
             Refusal::NoAccess => {
+                let is_revoked = |state: &State| self.permissions.is_revoked(state, caller);
                 let what = match self.replica.cluster_id() {
+                    _ if self.replica.with_state(is_revoked) => {
+                        "has shown a revoked certificate; make a new one: `preau cert new`"
+                    }
                     Some(_) => {
                         "has no role in this cluster; an admin can give it one: `preau access grant`"
                     }

@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use api::tls::Revoked;
 use quota::{AccessEntry, CallerId, Refusal, State};
 
 use crate::access::{Caller, LogLimit};
@@ -12,6 +13,8 @@ use crate::access::{Caller, LogLimit};
 pub(crate) struct Permissions {
     /// Who may do everything as long as the access list is empty.
     first_admin: Option<String>,
+    /// `None`: this node does not use TLS.
+    revoked: Option<Revoked>,
     /// Set once this node belongs to a cluster.
     pub cluster_name: OnceLock<String>,
     pub refused: AtomicU64,
@@ -28,9 +31,10 @@ pub(super) enum Standing<'a> {
 }
 
 impl Permissions {
-    pub fn new(first_admin: Option<String>) -> Self {
+    pub fn new(first_admin: Option<String>, revoked: Option<Revoked>) -> Self {
         Self {
             first_admin,
+            revoked,
             cluster_name: OnceLock::new(),
             refused: AtomicU64::new(0),
             log: LogLimit::default(),
@@ -42,6 +46,15 @@ impl Permissions {
         self.refused.load(Ordering::Relaxed)
     }
 
+    /// Whether the log or this node's list revokes the caller's certificate. Its connection ends
+    /// only seconds later, and may lead to another node that lags behind.
+    pub(super) fn is_revoked(&self, state: &State, caller: &Caller) -> bool {
+        let (Some(id), Some(revoked)) = (&caller.certificate, &self.revoked) else {
+            return false;
+        };
+        state.revocations().certificates().contains(id) || revoked.contains(id)
+    }
+
     pub(super) fn standing<'a>(
         &self,
         state: &'a State,
@@ -50,6 +63,9 @@ impl Permissions {
         let Some(name) = caller.name.as_deref() else {
             return Ok(Standing::Anyone);
         };
+        if self.is_revoked(state, caller) {
+            return Err(Refusal::NoAccess);
+        }
         let listed = state
             .caller(name)
             .and_then(|id| Some(Standing::Listed(id, state.entry_of(id)?)));

@@ -85,6 +85,10 @@ pub fn table_of_limits() -> String {
         "Reason for a mode, in bytes" MAX_REASON_BYTES;
         "Id of an operator's request, in bytes" MAX_REQUEST_ID_BYTES;
         "Callers with a role" MAX_ACCESS;
+        "Revoked certificates" MAX_REVOKED;
+        "Authorities of revoked certificates" MAX_ISSUERS;
+        "Name of such an authority, in bytes" MAX_ISSUER_BYTES;
+        "Serial number of such a certificate, in bytes" MAX_SERIAL_BYTES;
         "Name of a caller, in bytes" MAX_CALLER_BYTES;
         "Pools, and regions, in which a caller has a role" MAX_ACCESS_PLACES;
         "Comment on a change, in bytes" MAX_COMMENT_BYTES;

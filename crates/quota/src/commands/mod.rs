@@ -14,6 +14,7 @@ mod renew;
 mod report;
 mod restore;
 mod return_lease;
+mod revoke;
 mod take;
 mod version;
 
@@ -65,6 +66,7 @@ impl State {
             Command::SetLessons(it) => self.set_lessons(author, it),
             Command::FollowLessons(it) => self.follow_lessons(it),
             Command::Attend(it) => self.attend(it),
+            Command::Revoke(it) => self.revoke(author, it),
             Command::Take(take) => self.take(author.by, take, EarlierRuns::MayGoOn),
             Command::TakeOver(take) => self.take(author.by, take, EarlierRuns::HaveStopped),
             Command::Renew(renew) => self.renew(renew),
@@ -92,6 +94,7 @@ impl Command {
             Self::SetLessons(it) => it.check(),
             Self::FollowLessons(it) => it.check(),
             Self::Attend(it) => it.check(),
+            Self::Revoke(it) => it.check(),
             Self::RenewFenced(it) => it.fence.check().and_then(|()| it.renewal.gate.check()),
             Self::Take(take) | Self::TakeOver(take) => take.check(),
             Self::RenewGate(renew) => renew.gate.check(),

@@ -10,7 +10,7 @@
 //! | `SetLessons` | an operator of the region; for a national lesson, one of all regions |
 //! | `Attend` | a front-end of the region |
 //! | `RunCalendarEntry`, `FollowCalendar`, `FollowLessons` | the cluster itself, which may do everything |
-//! | `RecordMembers`, `Restore` | an admin |
+//! | `RecordMembers`, `Restore`, `Revoke` | an admin |
 //! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
 //!
 //! An admin may do what an operator may. Only a front-end takes leases.
@@ -102,6 +102,7 @@ impl State {
             | Command::FollowLessons(_) => Who::Cluster.check(caller, "run calendar entries"),
             Command::RecordMembers(_) => Who::Admin.check(caller, "change the cluster's members"),
             Command::Restore(_) => Who::Admin.check(caller, "restore a backup"),
+            Command::Revoke(_) => Who::Admin.check(caller, "revoke certificates"),
             Command::RecoverPools => Who::Cluster.check(caller, "let all pools recover"),
             Command::RaiseVersion(_) => Who::Cluster.check(caller, "raise the cluster version"),
             Command::RewindCalendars { .. } => Who::Cluster.check(caller, "rewind calendars"),

@@ -69,6 +69,7 @@ impl State {
             events.extend(access.make(self, &change)?);
         }
         access.access.check(&self.access)?;
+        self.revocations = self.revocations.with(backup.revocations.certificates())?;
         if backup.version() >= 5 {
             self.audit.merge(&backup.audit);
         }

@@ -102,6 +102,13 @@ pub enum AuditEvent {
         /// How many, and which.
         changes: crate::messages::lessons::LessonChanges,
     },
+    /// Certificates were revoked.
+    CertificatesRevoked {
+        /// The name that the admin gave; `None` if they come from a node's list.
+        name: Option<String>,
+        /// How many of them the cluster had not revoked before.
+        count: u64,
+    },
 }
 
 /// The setting that a change concerns, without its values.
@@ -181,6 +188,9 @@ impl AuditRecord {
                 check::name("region", region)
             }
             AuditEvent::MembersChanged(change) => change.check(),
+            AuditEvent::CertificatesRevoked { name, .. } => {
+                name.iter().try_for_each(|it| check_caller("name", it))
+            }
             AuditEvent::Lessons {
                 pool,
                 region,
@@ -208,7 +218,7 @@ impl AuditRecord {
 
 impl AuditEvent {
     /// The pools that the event concerns, each with a region if it concerns only this one. There are none if it
-    /// concerns the access list or the members.
+    /// concerns the access list, certificates or the members.
     pub(crate) fn places(&self) -> Vec<(String, Option<String>)> {
         let setting = match self {
             Self::Changed {
@@ -242,7 +252,7 @@ impl AuditEvent {
                 pool: pool.clone(),
                 region: region.clone(),
             },
-            Self::MembersChanged(_) => return Vec::new(),
+            Self::MembersChanged(_) | Self::CertificatesRevoked { .. } => return Vec::new(),
             Self::Set { after, .. } => {
                 return vec![(after.pool.clone(), after.place.region.clone())];
             }

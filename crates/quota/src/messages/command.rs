@@ -11,6 +11,7 @@ use crate::messages::gate::GateReport;
 use crate::messages::lessons::{Attend, FollowLessons, SetLessons};
 use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
+use crate::messages::revocations::Revoke;
 use crate::messages::settings::edit::EditBudget;
 use crate::messages::settings::layers::FollowCalendar;
 
@@ -57,11 +58,19 @@ pub enum Command {
     FollowLessons(Box<FollowLessons>),
     /// Seat a lesson's user, or note that they are in.
     Attend(Box<Attend>),
+    /// Revoke certificates.
+    Revoke(Box<Revoke>),
 }
 
 impl From<FollowCalendar> for Command {
     fn from(follow: FollowCalendar) -> Self {
         Self::FollowCalendar(Box::new(follow))
+    }
+}
+
+impl From<Revoke> for Command {
+    fn from(revoke: Revoke) -> Self {
+        Self::Revoke(Box::new(revoke))
     }
 }
 

@@ -14,6 +14,7 @@ pub(crate) mod lessons;
 pub(crate) mod queue_report;
 pub(crate) mod refusal;
 pub(crate) mod reply;
+pub(crate) mod revocations;
 pub(crate) mod schedule;
 pub(crate) mod settings;
 pub(crate) mod time;

@@ -27,6 +27,7 @@
 //! | | the audit trail has the end of an override |
 //! | | one change for all settings, which names its layer; an undo brings a signal back |
 //! | | hosts; lessons; an override outlasts a stricter one with an end |
+//! | 8 | revoked certificates |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -39,7 +40,7 @@ pub const FIRST_VERSION: u8 = 1;
 /// Oldest version at which a cluster serves: the last release's. Older ones are only replayed.
 pub const OLDEST_SERVED_VERSION: u8 = 7;
 /// Newest version that this release supports.
-pub const NEWEST_VERSION: u8 = 7;
+pub const NEWEST_VERSION: u8 = 8;
 
 /// The version of a state.
 #[derive(Debug, Clone, Copy)]
@@ -61,6 +62,7 @@ impl Command {
             Self::RenewFenced(_) => 3,
             Self::FollowCalendar(_) => 6,
             Self::SetLessons(_) | Self::FollowLessons(_) | Self::Attend(_) => 7,
+            Self::Revoke(_) => 8,
             Self::EditBudget(edit) => {
                 let versions = edit.changes.iter().map(|edit| match edit {
                     Edit::Change(change) => change.version(),

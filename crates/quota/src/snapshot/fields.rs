@@ -27,6 +27,7 @@ use crate::lessons::table::{Lessons, Staged};
 use crate::lessons::takeovers::Takeovers;
 use crate::limits::MAX_SLOTS;
 use crate::messages::fence::Fence;
+use crate::messages::revocations::CertificateSet;
 use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::region::EditRegion;
 use crate::messages::settings::setting::{Setting, Settings};
@@ -151,6 +152,7 @@ pub(super) enum Field {
         pool: String,
         staged: Staged,
     },
+    RevokedCertificates(CertificateSet),
 }
 
 impl State {
@@ -325,6 +327,10 @@ impl State {
         }
         let signals = Some(self.audit.signals()).filter(|it| !it.is_empty());
         fields.extend(signals.map(Field::Signals));
+        let certificates = self.revocations.certificates();
+        if !certificates.is_empty() {
+            fields.push(Field::RevokedCertificates(certificates.clone()));
+        }
         fields
     }
 
@@ -514,6 +520,10 @@ impl State {
                     .filter(|()| self.version() >= 7)?;
             }
             Field::Signals(_) => {}
+            Field::RevokedCertificates(certificates) => {
+                (self.version() >= 8).then_some(())?;
+                self.revocations = self.revocations.with(certificates).ok()?;
+            }
             Field::Lessons { .. } | Field::Register { .. } | Field::StagedLessons { .. }
                 if self.version() < 7 =>
             {

@@ -52,6 +52,7 @@ impl State {
                     | Field::Setting(_)
                     | Field::Values { .. }
                     | Field::AuditValues(..)
+                    | Field::RevokedCertificates(_)
             )
         });
         self.encode(&state, &fields)

@@ -6,6 +6,7 @@ pub(crate) mod queues;
 pub(crate) mod requests;
 pub(crate) mod restore_parts;
 pub(crate) mod revisions;
+pub(crate) mod revocations;
 pub(crate) mod room;
 pub(crate) mod timers;
 
@@ -29,6 +30,7 @@ use crate::state::audit::AuditTrail;
 use crate::state::requests::Requests;
 use crate::state::restore_parts::RestoreParts;
 use crate::state::revisions::Revisions;
+use crate::state::revocations::Revocations;
 
 /// The whole replicated state: pools with their regions, leases, the access list, the audit trail, and cluster
 /// time. The default is empty, and has the newest rules.
@@ -40,6 +42,7 @@ pub struct State {
     pub(crate) revision: u64,
     pub(crate) earlier: Revisions,
     pub(crate) access: AccessList,
+    pub(crate) revocations: Revocations,
     pub(crate) audit: AuditTrail,
     pub(crate) pool_names: BTreeMap<SmolStr, PoolIndex>,
     pub(crate) pools: Slab<PoolIndex, Pool>,

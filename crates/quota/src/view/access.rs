@@ -3,6 +3,7 @@
 use crate::index::CallerId;
 use crate::messages::settings::access::AccessEntry;
 use crate::state::State;
+use crate::state::revocations::Revocations;
 
 impl State {
     /// Returns the number of a name, unless it is missing from the access list.
@@ -13,6 +14,11 @@ impl State {
     /// Returns a caller's entry, unless its name was removed from the access list.
     pub fn entry_of(&self, caller: CallerId) -> Option<&AccessEntry> {
         self.access.get(caller)
+    }
+
+    /// Returns the revoked certificates.
+    pub fn revocations(&self) -> &Revocations {
+        &self.revocations
     }
 
     /// The access list, by name.

@@ -107,9 +107,9 @@ fn event(event: &AuditEvent) -> (String, Vec<String>) {
             ),
             Vec::new(),
         ),
-        AuditEvent::HostCapacity { .. } | AuditEvent::Lessons { .. } => {
-            (format!("{event:?}"), Vec::new())
-        }
+        AuditEvent::HostCapacity { .. }
+        | AuditEvent::Lessons { .. }
+        | AuditEvent::CertificatesRevoked { .. } => (format!("{event:?}"), Vec::new()),
         AuditEvent::MembersChanged(change) => (format!("{change:?}"), Vec::new()),
         AuditEvent::LongChange(setting) => (format!("long change of {setting:?}"), Vec::new()),
     }

@@ -104,6 +104,18 @@ pub fn remove_holder(id: &str, holder: &str) -> Command {
 }
 
 /// Gives a caller access to some pools and regions, or to all if there are none.
+/// Revokes the certificates of one authority that have these serial numbers.
+pub fn revoke(name: Option<&str>, serials: std::ops::Range<u32>) -> Command {
+    let certificates = serials.map(|serial| quota::CertificateId {
+        issuer: b"authority".to_vec(),
+        serial: serial.to_be_bytes().to_vec(),
+    });
+    Command::from(quota::Revoke {
+        name: name.map(Into::into),
+        certificates: certificates.collect(),
+    })
+}
+
 pub fn set_access(name: &str, role: Role, pools: &[&str], regions: &[&str]) -> Change {
     let names = |list: &[&str]| list.iter().map(|&name| name.to_owned()).collect();
     Change::SetAccess(AccessEntry {

@@ -24,6 +24,28 @@ impl Members {
         self.check_working(voters, needed, &harm).await
     }
 
+    /// Refuses to cut these voters off, unless a majority of all voters goes on working.
+    pub async fn check_quorum_without(
+        &self,
+        lost: &BTreeSet<u64>,
+        cure: &str,
+    ) -> Result<(), MemberError> {
+        let metrics = self.metrics_as_leader()?;
+        let voters = BTreeSet::from_iter(metrics.membership_config.voter_ids());
+        let (needed, left) = (voters.len() / 2 + 1, &voters - lost);
+        if left == voters {
+            return Ok(());
+        }
+        let harm = format!(
+            "the cluster would stop without {}; nothing has changed",
+            named(&metrics, &Vec::from_iter(&voters & lost))
+        );
+        if left.len() < needed {
+            return Err(MemberError::Refused(format!("{harm}. {cure}")));
+        }
+        self.check_working(&left, needed, &harm).await
+    }
+
     /// Writes an empty entry, and waits until `needed` of these nodes have it on their disks. An
     /// earlier answer proves nothing: the node may have died since, or its disk may hang.
     pub(super) async fn check_working(

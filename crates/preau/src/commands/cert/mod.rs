@@ -1,8 +1,9 @@
 //! `preau cert`: certificates for organisations that have no authority of their own.
 
 mod issued;
+mod revoke;
 
-use std::fs::{DirBuilder, File};
+use std::fs::DirBuilder;
 use std::path::{Path, PathBuf};
 
 use admin::failure::Failure;
@@ -14,7 +15,8 @@ use node::DEFAULT_PEER_NAME;
 use serde::Serialize;
 use text_file::{NewFile, Readers};
 
-use issued::{Issued, certificate_files};
+use issued::Issued;
+use revoke::Revoke;
 
 /// Create certificates for nodes, front-ends and operators.
 ///
@@ -36,7 +38,7 @@ pub struct Args {
 enum Command {
     Ca(Ca),
     New(New),
-    Revoke(Revoke),
+    Revoke(Box<Revoke>),
 }
 
 /// Create a certificate authority: DIR/ca.pem, its key DIR/ca.key, and DIR/crl.pem, an empty list of revoked certificates.
@@ -94,33 +96,17 @@ struct New {
     days: u32,
 }
 
-/// Revoke every certificate that a name has had: add them to DIR/crl.pem.
-///
-/// Copy this file to each node, beside its ca.pem. The node closes their connections within seconds. Until all nodes
-/// have the file, `preau doctor` fails. The certificate and its key move to DIR/revoked.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "\
-Example:
-  preau cert revoke marie --ca certs")]
-struct Revoke {
-    /// The name that you gave to `preau cert new`.
-    name: String,
-    /// Directory with the authority's files.
-    #[arg(long, value_name = "DIR")]
-    ca: PathBuf,
-}
-
 #[derive(Debug, Serialize)]
 struct Written {
     /// The files that were written.
     files: Vec<PathBuf>,
 }
 
-pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let files = match &args.command {
         Command::Ca(ca) => ca.run(),
         Command::New(new) => new.run(),
-        Command::Revoke(revoke) => revoke.run(),
+        Command::Revoke(revoke) => revoke.run().await,
     }?;
     output.show(&Written { files }, |written| {
         let files = written.files.iter().map(|file| file.display().to_string());
@@ -133,7 +119,8 @@ impl Ca {
         let authority = Authority::new(self.days).map_err(impossible)?;
         let (certificate, key) = (authority.certificate_pem(), authority.key_pem());
         let mut files = write_pair(&self.out, "ca", certificate, &key)?;
-        files.push(write_list(&self.out, authority.revocation_list(&[]))?);
+        let list = authority.revocation_list(&[]).map_err(impossible)?;
+        files.push(write_list(&self.out, &list)?);
         Ok(files)
     }
 }
@@ -197,44 +184,6 @@ impl New {
     }
 }
 
-impl Revoke {
-    fn run(&self) -> Result<Vec<PathBuf>, Failure> {
-        let authority = load(&self.ca)?;
-        // Each of two revocations at once would write a list without the other.
-        let locked = File::open(&self.ca).and_then(|it| it.lock().map(|()| it));
-        let _only_revocation = locked.map_err(|error| failed(&self.ca, &error))?;
-        let name = file_stem(&self.name)?;
-        let mut certificates = Issued::open(&self.ca, &authority)?.of(&name)?;
-        if certificates.is_empty() {
-            return Err(Failure::usage(format!(
-                "NAME: {:?} given, expected a certificate that the authority in --ca has issued; \
-                 if it has, put the certificate into {}",
-                self.name,
-                self.ca.join(format!("{name}.pem")).display()
-            )));
-        }
-        let revoked = self.ca.join("revoked");
-        std::fs::create_dir_all(&revoked).map_err(|error| failed(&revoked, &error))?;
-        // Either the folder or the list may have been tidied away.
-        for (_, path) in certificate_files(&revoked)? {
-            certificates.extend(api::tls::certificates("--ca", &path).map_err(invalid)?);
-        }
-        let earlier = api::tls::pem(&self.ca.join("crl.pem")).unwrap_or_default();
-        let list = write_list(&self.ca, authority.extended_list(&earlier, &certificates))?;
-        let own = certificate_files(&self.ca)?.into_iter();
-        let own = own.filter(|it| it.0.eq_ignore_ascii_case(&name));
-        // A name can be revoked again after it has got a new certificate.
-        for (number, (_, path)) in (certificates.len()..).zip(own) {
-            let to = |ending| revoked.join(format!("{name}-{number}.{ending}"));
-            std::fs::rename(&path, to("pem")).map_err(|error| failed(&to("pem"), &error))?;
-            // Its owner may have moved the key to another machine.
-            let _ = std::fs::rename(path.with_extension("key"), to("key"));
-        }
-        eprintln!("Copy this file to each node, beside its ca.pem. Then check: preau doctor");
-        Ok(vec![list])
-    }
-}
-
 /// Returns the name of a certificate's files, without their endings.
 fn file_stem(name: &str) -> Result<String, Failure> {
     let is_file_name = !name.is_empty() && !name.starts_with('.');
@@ -247,11 +196,7 @@ fn file_stem(name: &str) -> Result<String, Failure> {
 }
 
 /// Writes the list of revoked certificates.
-fn write_list(
-    dir: &Path,
-    list: Result<String, impl std::fmt::Display>,
-) -> Result<PathBuf, Failure> {
-    let list = list.map_err(impossible)?;
+fn write_list(dir: &Path, list: &str) -> Result<PathBuf, Failure> {
     // Nodes may read the list at any time, so the new one replaces it at once.
     let crl = dir.join("crl.pem");
     text_file::replace(&crl, list.as_bytes(), Readers::Anyone)

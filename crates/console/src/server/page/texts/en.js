@@ -148,7 +148,7 @@ export const texts = (f) => {
       'too many slots at', 'Unless its sessions are merely long, call its operators.',
     ),
     revocation_missing: [
-      'A node still accepts a revoked certificate', 'Copy crl.pem to every node.',
+      'A node still accepts a revoked certificate', 'Copy crl.pem to that node.',
     ],
     node_certificate: [
       'A node has an unfit certificate', 'preau doctor says why.',

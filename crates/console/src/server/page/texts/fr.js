@@ -188,7 +188,7 @@ export const texts = (f) => {
       'trop de places gardées par', 'Sauf si ses sessions sont longues, appelez ses exploitants.',
     ),
     revocation_missing: [
-      'Un nœud accepte encore un certificat révoqué', 'Copiez crl.pem sur chaque nœud.',
+      'Un nœud accepte encore un certificat révoqué', 'Copiez crl.pem sur ce nœud.',
     ],
     node_certificate: [
       'Le certificat d’un nœud ne convient pas', 'La commande preau doctor dit pourquoi.',
