@@ -11,7 +11,7 @@ PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     lib{lemonldap-ng-portal,plack,io-string,xml-simple,gd-securityimage,image-magick}-perl
     libapache2-mod-auth-openidc lib{string-random,crypt-openssl-bignum}-perl
     default-jdk-headless maven libmaven-{compiler,jar,resources}-plugin-java junit5 tomcat10
-    libgoogle-gson-java composer php-curl php-zip
+    libgoogle-gson-java composer php-curl php-zip php-fpm libfcgi-bin faketime
     checkstyle php-codesniffer shellcheck
     protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}
     lib{grpc,protobuf,netty,netty-tcnative,perfmark,guava,geronimo-annotation-1.3-spec}-java

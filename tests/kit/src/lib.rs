@@ -29,6 +29,7 @@ pub mod process;
 pub mod releases;
 mod secret;
 mod wait;
+pub mod wall_clock;
 
 pub use self::cluster::Cluster;
 pub use self::command::{

@@ -131,22 +131,50 @@ impl Gate {
 
     /// Returns for how long a session is sure of its slot, even if its user is idle from now on.
     pub fn covered_for(&self, now: Duration, id: u64) -> Duration {
+        // A logout may be on its way from an overdue gate.
+        let most_s = if self.is_any_overdue(now) { 4 } else { NONE };
+        let left = self.slot_left(now, id, self.queue.slots.deadline, self.queue.lapse.start);
+        left.min(Duration::from_secs(most_s.into()))
+    }
+
+    /// Returns for how long a session keeps its slot if no gate hears of its user again, and no
+    /// lease is renewed.
+    pub fn kept_for(&self, now: Duration, id: u64) -> Duration {
+        // Reclaimed slots expire before the lease, and a reserve never does.
+        let lease_end = match self.queue.uses_lease() {
+            true => self.queue.slots.deadline.min(self.cover.1),
+            false => Duration::MAX,
+        };
+        // Gates that answer have a new seat in a moment, and its user may not call again so soon.
+        let uncopied_end = match self.is_any_overdue(now) {
+            true => self.queue.lapse.start,
+            false => Duration::MAX,
+        };
+        self.slot_left(now, id, lease_end, uncopied_end)
+    }
+
+    /// An own session ends at `lease_end`, and by `uncopied_end` if some gate's copy lacks it.
+    fn slot_left(
+        &self,
+        now: Duration,
+        id: u64,
+        lease_end: Duration,
+        uncopied_end: Duration,
+    ) -> Duration {
         let (queue, record) = (&self.queue, self.record(id));
         let idle_s = queue.limits.rules.idle_s.unwrap_or(NONE);
         let idle_end_s = record.seen_s.saturating_add(idle_s);
         let own = queue.find_seated(id).map(|at| &queue.users[at]);
         let (end_s, end) = match own.map(|it| queue.limits.ends(it)) {
             // An heir continues only the sessions that its copy has.
-            Some(end_s) if queue.readers.all_have(id) => (end_s, queue.slots.deadline),
-            Some(end_s) => (end_s, queue.slots.deadline.min(queue.lapse.start)),
+            Some(end_s) if queue.readers.all_have(id) => (end_s, lease_end),
+            Some(end_s) => (end_s, lease_end.min(uncopied_end)),
             None => (NONE, Duration::from_millis(self.copies.until_ms(id))),
         };
         let end_s = end_s.min(idle_end_s.max(record.stay().until_s()));
         // The current second may be almost over.
         let left_s = end_s.saturating_sub(self.second(now) + 1);
-        // A logout may be on its way from an overdue gate.
-        let most_s = if self.is_any_overdue(now) { 4 } else { NONE };
-        Duration::from_secs(left_s.min(most_s).into()).min(end.saturating_sub(now))
+        Duration::from_secs(left_s.into()).min(end.saturating_sub(now))
     }
 
     /// Adds the user with a key, unless they are here already. Returns their id.

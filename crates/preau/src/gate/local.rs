@@ -2,6 +2,7 @@
 //!
 //! Every library leaves this to the program: who starts the gate, and where its files are.
 
+use std::ffi::{OsStr, OsString};
 use std::fs::{DirBuilder, File};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::os::unix::net::UnixStream;
@@ -14,7 +15,8 @@ use admin::output::Output;
 use aws_lc_rs::digest::{SHA256, digest};
 use client::LeaseFile;
 use gate::{Config, Gate, Local, NodeTls, Portal, SessionApi};
-use rustix::process::{geteuid, setsid};
+use rustix::fs::Mode;
+use rustix::process::{geteuid, setsid, umask};
 use serde::Serialize;
 use text_file::{NewFile, Readers};
 
@@ -27,6 +29,10 @@ use crate::signals::Signals;
 /// The gate before may still be returning its lease.
 const START_WITHIN: Duration = Duration::from_secs(20);
 const LOOK_EVERY: Duration = Duration::from_millis(5);
+/// The variables that the gate needs beside those of its flags: for a health check over HTTPS.
+const TRUST_VARIABLES: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
+/// Takes the place of the portal's umask. The access log is for the account's group too.
+const UMASK: Mode = Mode::RWXO.union(Mode::WGRP);
 
 /// Find the gate of this machine's portals, and start it if none runs.
 ///
@@ -67,9 +73,12 @@ pub struct Args {
     /// A gate's configuration file, for the page, the rules or shared keys.
     #[arg(long, env = "PREAU_GATE_CONFIG", value_name = "FILE")]
     config: Option<String>,
-    /// Be that gate.
+    /// Be that gate, with its files in this directory.
     #[arg(long, hide = true)]
-    serve: bool,
+    serve: Option<PathBuf>,
+    /// Working directory of the process that has started the gate.
+    #[arg(long, hide = true)]
+    relative_to: Option<PathBuf>,
 }
 
 /// The files that a library needs to call the gate.
@@ -82,7 +91,7 @@ struct Found {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (config, dir) = args.config()?;
-    if args.serve {
+    if args.serve.is_some() {
         return serve(args, config, &dir).await;
     }
     let found = Found::in_dir(&dir);
@@ -105,7 +114,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     OwnFiles::add_to(&mut checked)?.check(&mut checked)?;
     Gate::check(&checked).map_err(failure)?;
     if UnixStream::connect(&found.socket).is_err() {
-        spawn(&found).map_err(cannot)?;
+        spawn(&dir).map_err(cannot)?;
     }
     output.show(&found, |it| {
         let (socket, log) = (it.socket.display(), it.log.display());
@@ -114,13 +123,23 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Starts the gate, and waits until it listens.
-fn spawn(found: &Found) -> std::io::Result<()> {
+///
+/// The gate outlives its caller, so it gets only its settings. Under CGI and PHP-FPM, the caller's
+/// environment has a user's cookies and password. Its directory may be a release that gets deleted.
+fn spawn(dir: &Path) -> std::io::Result<()> {
+    let found = Found::in_dir(dir);
+    // If that directory is gone, the check has already refused any relative path.
+    let base = std::env::current_dir().unwrap_or("/".into());
     let _ = std::fs::rename(&found.log, found.log.with_extension("log.1"));
     // PHP hands its own sockets down, and the gate would keep the portal's port open.
     close_fds::set_fds_cloexec(3, &[]);
     let mut gate = Command::new(std::env::current_exe()?)
         .args(std::env::args_os().skip(1))
-        .arg("--serve")
+        .args([OsStr::new("--serve"), dir.as_os_str()])
+        .args([OsStr::new("--relative-to"), base.as_os_str()])
+        .env_clear()
+        .envs(own_variables())
+        .current_dir("/")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(File::create(&found.log)?)
@@ -138,9 +157,19 @@ fn spawn(found: &Found) -> std::io::Result<()> {
     Ok(())
 }
 
+/// Returns those of this process's variables that are meant for the gate.
+fn own_variables() -> impl Iterator<Item = (OsString, OsString)> {
+    let flags = <Args as clap::Args>::augment_args(clap::Command::new("attach"));
+    std::env::vars_os().filter(move |(name, _)| {
+        let is_of_flag = flags.get_arguments().any(|it| it.get_env() == Some(name));
+        is_of_flag || TRUST_VARIABLES.iter().any(|it| name == it)
+    })
+}
+
 async fn serve(args: &Args, mut config: Config, dir: &Path) -> Result<(), Failure> {
     // Signals to the portal's process group must not reach the gate.
     let _ = setsid();
+    umask(UMASK);
     // This lock also keeps systemd from clearing a temporary directory.
     let lock = File::open(dir).and_then(|it| it.lock().map(|()| it));
     let _lock = lock.map_err(|why| Failure::operation(format!("can't lock {dir:?}: {why}")))?;
@@ -183,7 +212,9 @@ impl Found {
 impl Args {
     /// Returns the gate's settings, and its directory, which it creates.
     fn config(&self) -> Result<(Config, PathBuf), Failure> {
-        let mut config = read_config(given(&self.config).as_deref())?;
+        let base = self.relative_to.clone().unwrap_or_default();
+        let file = given(&self.config).map(|it| base.join(it).display().to_string());
+        let mut config = read_config(file.as_deref())?;
         config.pool = given(&self.pool).unwrap_or(config.pool);
         config.region = given(&self.region).unwrap_or(config.region);
         config.name = given(&self.name).or(config.name);
@@ -201,7 +232,13 @@ impl Args {
         if let Some((option, _)) = lacks.iter().find(|it| it.1) {
             return Err(missing(option));
         }
-        let dir = own_dir(&config)?;
+        for path in paths(&mut config) {
+            *path = base.join(&path);
+        }
+        let dir = match &self.serve {
+            Some(dir) => dir.clone(),
+            None => own_dir(&config)?,
+        };
         let found = Found::in_dir(&dir);
         config.lease_file.get_or_insert(dir.join("lease"));
         config.session_api = Some(SessionApi {
@@ -232,6 +269,28 @@ impl Args {
             name: given(&self.tls_name),
         }))
     }
+}
+
+/// Returns the paths in a gate's settings, except those of the session API.
+fn paths(config: &mut Config) -> Vec<&mut PathBuf> {
+    let mut optional = vec![
+        &mut config.keys,
+        &mut config.lease_file,
+        &mut config.access_log,
+        &mut config.page.texts,
+        &mut config.page.logo,
+    ];
+    if let Some(identity) = &mut config.identity {
+        optional.extend([&mut identity.secret, &mut identity.jwks]);
+    }
+    let mut paths = Vec::from_iter(optional.into_iter().flatten());
+    if let Some(tls) = &mut config.tls {
+        paths.extend([&mut tls.ca, &mut tls.cert, &mut tls.key]);
+    }
+    if let Some(https) = &mut config.https {
+        paths.extend([&mut https.cert, &mut https.key]);
+    }
+    paths
 }
 
 /// A portal's environment often has variables without a value.
@@ -270,7 +329,8 @@ fn own_dir(config: &Config) -> Result<PathBuf, Failure> {
         (own.is_dir() && own.uid() == account && own.mode() & 0o077 == 0).then_some(dir)
     };
     // The accounts of web servers seldom have a home.
-    let places = [crate::state_dir::find(""), Some(std::env::temp_dir())];
+    let temporary = std::path::absolute(std::env::temp_dir()).ok();
+    let places = [crate::state_dir::find(""), temporary];
     places
         .into_iter()
         .flatten()
