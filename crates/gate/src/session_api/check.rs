@@ -201,7 +201,9 @@ impl Calls {
                     Some(Step::EndOfWork) => Some(false),
                     _ => call.last.at_work,
                 };
-                (proof.fresh_for_s, proof.kept_for_s) = times(front_end, status, &reply, at_work);
+                proof.fresh_for_s = fresh_for_s(front_end, status, &reply);
+                // The user's gate may be another one, whose copy has yet to list the seat.
+                proof.kept_for_s = kept_for_s(front_end, &proof.token).max(proof.fresh_for_s);
                 (proof.at_work, proof.late_until_s) = (at_work, 0);
                 if !request.uri.is_empty() && reader.has_steps(target.host) {
                     proof.fresh_for_s = 0;
@@ -347,13 +349,8 @@ impl Call<'_> {
     }
 }
 
-/// Returns for how long a user who is in passes without a call, and without any gate.
-fn times(
-    front_end: &FrontEnd,
-    status: &UserStatus,
-    reply: &Reply,
-    at_work: Option<bool>,
-) -> (u32, u32) {
+/// Returns for how long a user who is in passes without a call.
+fn fresh_for_s(front_end: &FrontEnd, status: &UserStatus, reply: &Reply) -> u32 {
     let rules = front_end
         .shared()
         .inspect(|it| it.rules.session.with_defaults());
@@ -363,13 +360,18 @@ fn times(
     let sure_s = reply
         .covered_s
         .min(left_s.min(warning_s.unwrap_or(u32::MAX)).into());
-    let fresh_s = match status.state {
+    match status.state {
         State::Ending => 0,
         _ => (sure_s / UNSEEN_PART).min(MAX_CACHE_S.into()) as u32,
-    };
-    let idle_s = rules.idle_s.filter(|_| at_work != Some(true));
-    let kept_s = idle_s.unwrap_or(TOKEN_LIFE_S).min(left_s) + MAX_CACHE_S;
-    (fresh_s, kept_s)
+    }
+}
+
+/// Returns for how long the user of a seat passes without any gate. The session's own limits count
+/// beside the lease: a gate that only this portal can't reach gives an idle user's slot away.
+fn kept_for_s(front_end: &FrontEnd, seat: &str) -> u32 {
+    let kept = |id| front_end.shared().with(|gate, now| gate.kept_for(now, id));
+    let kept = unverified_id(seat).map(kept).unwrap_or_default();
+    kept.as_secs().min(TOKEN_LIFE_S.into()) as u32
 }
 
 fn passes() -> CheckResponse {
