@@ -1,10 +1,11 @@
 //! The calls as JSON over HTTP, at the paths of gRPC. Errors have the form of the Connect protocol.
 
 use axum::Json;
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes};
 use axum::http::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
+use http_body_util::{BodyExt as _, Limited};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Code, Status};
@@ -22,10 +23,7 @@ pub(super) async fn answer(
     request: Request<Body>,
 ) -> Result<Response, Status> {
     let (head, body) = request.into_parts();
-    let body = to_bytes(body, MAX_REQUEST_BYTES).await.map_err(|why| {
-        let expected = format!("a whole one of at most {MAX_REQUEST_BYTES} bytes");
-        Status::invalid_argument(format!("body: {why}; expected {expected}"))
-    })?;
+    let body = receive(body).await?;
     let waits = may_wait(&head.headers);
     let name = head.uri.path().strip_prefix(SERVICE);
     Ok(match name.filter(|_| head.method == Method::POST) {
@@ -41,6 +39,19 @@ pub(super) async fn answer(
             return Err(Status::not_found(format!("no such call; {expected}")));
         }
     })
+}
+
+/// Reads a body to its end, even if it is too long. A client that is still sending would otherwise
+/// see a broken connection instead of the error.
+async fn receive(mut body: Body) -> Result<Bytes, Status> {
+    let why = match Limited::new(&mut body, MAX_REQUEST_BYTES).collect().await {
+        Ok(whole) => return Ok(whole.to_bytes()),
+        Err(why) => why,
+    };
+    while let Some(Ok(_)) = body.frame().await {}
+    Err(Status::invalid_argument(format!(
+        "body: {why}; expected a whole one of at most {MAX_REQUEST_BYTES} bytes"
+    )))
 }
 
 /// axum's `Json` begins with a buffer that a verdict outgrows twice.
