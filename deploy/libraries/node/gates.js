@@ -16,6 +16,10 @@ const IDLE_MS = 5000;
 /** Steps in which a timeout is counted. A TLS call needs fewer turns of the event loop. */
 const TIMEOUT_TICKS = 20;
 const ATTACH_WITHIN_MS = 30_000;
+/** Time for the answer to a probe, beyond the time to connect. */
+const PROBE_MS = 1000;
+/** The gates' own limit. */
+const MAX_CALL_BYTES = 512 << 10;
 
 /**
  * @typedef {object} ClientOptions
@@ -32,15 +36,15 @@ const ATTACH_WITHIN_MS = 30_000;
 class UnavailableError extends Error {
   /** @override */
   name = "UnavailableError";
-  /** Whether the gates run, but refuse the call. That is no outage. */
+  /** Whether only this call has failed. That is no outage. */
   isRefused = false;
+  /** Whether no gate takes this call, because of its size or its content. */
+  isInvalid = false;
 }
 
 /** The named gates, or else the one of this machine. */
 class Gates {
   secret = "";
-  /** On the wall clock, in seconds; 0 while gates answer. */
-  downSince = 0;
   log;
   /** Settles once the gate of this machine has first started, or failed to. */
   started;
@@ -55,7 +59,9 @@ class Gates {
   #timeoutMs;
   #agents;
   #current;
+  #isDown = false;
   #pausedUntil = 0;
+  #clockOffsetMs = Date.now() - performance.now();
 
   /** @param {ClientOptions} options */
   constructor(options) {
@@ -110,6 +116,11 @@ class Gates {
     return this.#attaching;
   }
 
+  /** Returns the wall clock in seconds, as if it had not been set back since the last answer. */
+  now() {
+    return Math.max(Date.now(), performance.now() + this.#clockOffsetMs) / 1000;
+  }
+
   /**
    * Tries each gate once, starting with the one that answered last.
    * @param {string} method
@@ -121,23 +132,30 @@ class Gates {
     const body = JSON.stringify(request, (_, it) => it?.toWellFormed?.() ?? it);
     const [first, count] = [this.#current, this.#gates.length];
     const failure = new UnavailableError("no gate answers");
-    if (this.downSince) {
+    if (Buffer.byteLength(body) > MAX_CALL_BYTES) {
+      const message = `the call has more than ${MAX_CALL_BYTES} bytes`;
+      throw Object.assign(failure, { message, isRefused: true, isInvalid: true });
+    }
+    const probeMs = this.#connectTimeoutMs + PROBE_MS;
+    if (this.#isDown) {
       if (performance.now() < this.#pausedUntil) throw failure;
-      // Only this call probes the gates, so that one page pays the timeouts and not all.
-      this.#pausedUntil = performance.now() + count * this.#timeoutMs;
+      // Only this call tries the gates, so that one page pays the timeouts and not all.
+      this.#pausedUntil = performance.now() + count * (this.#timeoutMs + probeMs);
     }
     for (let tried = 0; tried < count; tried++) {
       const index = (first + tried) % count;
       const url = `${this.#gates[index]}/preau.v1.SessionService/${method}`;
       let problem;
       try {
-        const { status = 0, text } = await this.#reach(url, body);
+        const { status = 0, text } = await this.#reach(url, body, this.#timeoutMs);
         const answer = parseObject(text);
         if (status === 200 && answer) {
-          [this.#current, this.downSince] = [index, 0];
+          [this.#current, this.#isDown] = [index, false];
+          this.#clockOffsetMs = Date.now() - performance.now();
           return answer;
         }
-        failure.isRefused ||= status < 500 || method === "Release";
+        failure.isRefused ||= status < 500;
+        failure.isInvalid ||= status === 400 || status === 413;
         problem = `HTTP ${status}: ${answer?.message ?? "unreadable answer"}`;
       } catch (error) {
         const { message, code } = /** @type {NodeJS.ErrnoException} */ (error);
@@ -145,26 +163,40 @@ class Gates {
       }
       this.log(`preau: ${url} failed: ${problem.replace(/\p{Cc}/gu, " ").slice(0, 300)}`);
     }
-    if (!failure.isRefused) this.downSince ||= Date.now() / 1000;
-    this.#pausedUntil = failure.isRefused ? 0 : performance.now() + PAUSE_MS;
+    failure.isRefused ||= await this.#probe(probeMs);
+    [this.#isDown, this.#pausedUntil] = [!failure.isRefused, performance.now() + PAUSE_MS];
     throw failure;
+  }
+
+  /**
+   * Returns whether a gate answers a call in which no user has had a say.
+   * @param {number} timeoutMs
+   */
+  async #probe(timeoutMs) {
+    for (const gate of this.#gates) {
+      const url = `${gate}/preau.v1.SessionService/Touch`;
+      const answer = await this.#reach(url, "{}", timeoutMs, false).catch(() => undefined);
+      if (answer?.status && answer.status < 500) return true;
+    }
+    return false;
   }
 
   /**
    * @param {string} url
    * @param {string} body
+   * @param {number} timeoutMs
    * @returns {Promise<{ status: number | undefined, text: string }>}
    */
-  async #reach(url, body, mayStart = this.#isLocal) {
+  async #reach(url, body, timeoutMs, mayStart = this.#isLocal) {
     if (this.#isLocal && !this.#socket) await this.#attach();
     const deadline = new AbortController();
-    const stopCountdown = countdown(this.#timeoutMs, () => deadline.abort());
+    const stopCountdown = countdown(timeoutMs, () => deadline.abort());
     try {
       return await this.#post(url, body, deadline.signal);
     } catch (error) {
       if (!mayStart || deadline.signal.aborted) throw error;
       await this.#attach();
-      return await this.#reach(url, body, false);
+      return await this.#reach(url, body, timeoutMs, false);
     } finally {
       stopCountdown();
     }

@@ -21,6 +21,13 @@ const UNAVAILABLE = {
     "Le portail est momentanément indisponible. Réessayez dans quelques instants.\n" +
     "The portal is unavailable for the moment. Please try again shortly.\n",
 };
+/** @type {Verdict} */
+const INVALID = {
+  passes: false,
+  status: 400,
+  headers: ["cache-control: no-store", "content-type: text/plain; charset=utf-8"],
+  body: "Cette requête est trop longue ou incorrecte.\nThis request is too long or invalid.\n",
+};
 
 /** @type {WeakMap<Client, InstanceType<typeof Gates>>} Lets a guard use its client's gates. */
 const gatesOf = new WeakMap();
@@ -222,8 +229,11 @@ function guard(options) {
       return verdict;
     } catch (error) {
       if (!(error instanceof UnavailableError)) throw error;
+      // A user whose session has ended could otherwise stay in by spoiling each call.
+      if (error.isInvalid) return INVALID;
       const admits = whenUnavailable === "admit" && !error.isRefused;
-      return !isRelayed && (admits || Number(kept) > (gates.downSince || now)) ? PASS : UNAVAILABLE;
+      const isIn = Number(made) <= gates.now() && gates.now() < Number(kept);
+      return !isRelayed && (admits || isIn) ? PASS : UNAVAILABLE;
     }
   }
 

@@ -30,8 +30,17 @@ final class Connector
     private const ANONYMOUS_REQUESTS = 20;
     /** Longest form of the waiting page. */
     private const MAX_BODY_BYTES = 16_384;
-    /** Code of the exception if the gates run, but refuse a call. That is no outage. */
+    /** Time for the answer to a probe, beyond the time to connect. */
+    private const PROBE_MS = 1000;
+    /** The gates' own limit. */
+    private const MAX_CALL_BYTES = 512 << 10;
+    /** Code of the exception if a gate runs, but one call has failed. That is no outage. */
     private const REFUSED = 1;
+    /** Code of the exception if no gate takes a call, because of its size or its content. */
+    private const INVALID_CALL = 2;
+    /** What `preau gate attach` reads. Under CGI and PHP-FPM, other variables are the request's. */
+    private const FOR_ATTACH =
+        '/^(PREAU_\w+|PATH|HOME|TMPDIR|XDG_STATE_HOME|STATE_DIRECTORY|SSL_CERT_(FILE|DIR))$/D';
     private const NAMES_OF_GATE =
         ['PREAU_NODES', 'PREAU_POOL', 'PREAU_REGION', 'PREAU_CLUSTER', 'PREAU_GATE_CONFIG'];
     private const PASS = ['passes' => true, 'headers' => []];
@@ -45,6 +54,13 @@ final class Connector
         ],
         'body' => "Le portail est momentanément indisponible. Réessayez dans quelques instants.\n"
             . "The portal is unavailable for the moment. Please try again shortly.\n",
+    ];
+    private const INVALID = [
+        'passes' => false,
+        'status' => 400,
+        'headers' => ['cache-control: no-store', 'content-type: text/plain; charset=utf-8'],
+        'body' => "Cette requête est trop longue ou incorrecte.\n"
+            . "This request is too long or invalid.\n",
     ];
     /** In ASCII, since the portal has chosen the page's encoding. */
     private const LATE_REDIRECT = <<<'END'
@@ -65,7 +81,7 @@ final class Connector
     private readonly Closure $log;
     private readonly string $stateFile;
     /** @var array<string, mixed> What earlier requests have learnt: PHP keeps no memory. */
-    private array $state = ['gate' => null, 'paused' => 0, 'down' => 0, 'anonymous' => 0];
+    private array $state = ['gate' => null, 'paused' => 0, 'offset' => 0, 'anonymous' => 0];
 
     /**
      * @param ?list<string> $gates Addresses of the session API. Default: PREAU_GATES, or else the
@@ -316,8 +332,14 @@ final class Connector
                 'is_https' => !in_array($server['HTTPS'] ?? '', ['', 'off'], true),
             ] + $request, false);
         } catch (RuntimeException $error) {
+            // A user whose session has ended could otherwise stay in by spoiling each call.
+            if ($error->getCode() === self::INVALID_CALL) {
+                return self::INVALID;
+            }
             $admits = $this->whenUnavailable === 'admit' && $error->getCode() !== self::REFUSED;
-            $isIn = $kept > ($this->state['down'] ?: time());
+            // The wall clock, as if it had not been set back since a gate's last answer.
+            $now = max(microtime(true), hrtime(true) / 1e9 + $this->state['offset']);
+            $isIn = $made <= $now && $now < $kept;
             return !$isRelayed && ($admits || $isIn) ? self::PASS : self::UNAVAILABLE;
         }
     }
@@ -330,35 +352,42 @@ final class Connector
      */
     private function call(string $method, array $request, bool $wait = true): array
     {
-        $this->load();
-        $count = count($this->gates);
-        $probeS = $count * $this->timeoutMs / 1000;
-        $first = $this->state['gate'] ?? random_int(0, $count - 1);
-        if ($this->state['down']) {
-            $pauseS = $this->state['paused'] - microtime(true);
-            // A longer pause than any that this class sets means that the clock was set back.
-            if ($pauseS > 0 && $pauseS <= max($probeS, self::PAUSE_S)) {
-                throw new RuntimeException('no gate answers');
-            }
-            // Only this call probes the gates, so that one page pays the timeouts and not all.
-            $this->save(['paused' => microtime(true) + $probeS]);
-        }
         // Users choose some of the text, and may send any bytes.
         $body = json_encode($request, JSON_INVALID_UTF8_SUBSTITUTE | JSON_UNESCAPED_SLASHES);
-        $isRefused = false;
+        if (strlen($body) > self::MAX_CALL_BYTES) {
+            $why = 'the call has more than ' . self::MAX_CALL_BYTES . ' bytes';
+            throw new RuntimeException($why, self::INVALID_CALL);
+        }
+        $this->load();
+        $count = count($this->gates);
+        $probeMs = $this->connectTimeoutMs + self::PROBE_MS;
+        $longestS = $count * ($this->timeoutMs + $probeMs) / 1000;
+        $first = $this->state['gate'] ?? random_int(0, $count - 1);
+        if ($this->state['paused']) {
+            $pauseS = $this->state['paused'] - microtime(true);
+            // A longer pause than any that this class sets means that the clock was set back.
+            if ($pauseS > 0 && $pauseS <= max($longestS, self::PAUSE_S)) {
+                throw new RuntimeException('no gate answers');
+            }
+            // Only this call tries the gates, so that one page pays the timeouts and not all.
+            $this->save(['paused' => microtime(true) + $longestS]);
+        }
+        $isRefused = $isInvalid = false;
         for ($tried = 0; $tried < $count; $tried++) {
             $index = ($first + $tried) % $count;
             $url = "{$this->gates[$index]}/preau.v1.SessionService/$method";
             try {
-                $answer = json_decode($this->post($url, $body, $wait), true);
+                $answer = json_decode($this->post($url, $body, $wait, $this->timeoutMs), true);
                 $status = curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
                 if ($status === 200 && is_array($answer)) {
                     $seen = ['anonymous' => self::ANONYMOUS_REQUESTS];
                     $seen = empty($request['user']) ? [] : $seen;
-                    $this->save(['gate' => $index, 'paused' => 0, 'down' => 0] + $seen);
+                    $offset = $this->clockOffset();
+                    $this->save(['gate' => $index, 'paused' => 0, 'offset' => $offset] + $seen);
                     return $answer;
                 }
-                $isRefused = $isRefused || $status < 500 || $method === 'Release';
+                $isRefused = $isRefused || $status < 500;
+                $isInvalid = $isInvalid || $status === 400 || $status === 413;
                 $problem = "HTTP $status: " . ($answer['message'] ?? 'unreadable answer');
             } catch (RuntimeException | InvalidArgumentException $error) {
                 $problem = $error->getMessage();
@@ -366,14 +395,45 @@ final class Connector
             $problem = preg_replace('/[\x00-\x1f\x7f]/', ' ', substr($problem, 0, 300));
             ($this->log)("preau: $url failed: $problem");
         }
-        $down = $this->state['down'] ?: time();
-        $pause = ['paused' => microtime(true) + self::PAUSE_S, 'down' => $down];
-        $this->save($isRefused ? ['paused' => 0] : $pause);
-        throw new RuntimeException('no gate answers', $isRefused ? self::REFUSED : 0);
+        if ($isRefused || $this->probe($probeMs)) {
+            $this->save(['paused' => 0]);
+            $code = $isInvalid ? self::INVALID_CALL : self::REFUSED;
+            throw new RuntimeException('no gate takes the call', $code);
+        }
+        $this->save(['paused' => microtime(true) + self::PAUSE_S]);
+        throw new RuntimeException('no gate answers');
     }
 
-    private function post(string $url, string $body, bool $wait, bool $mayRepeat = true): string
+    /** Returns whether a gate answers a call in which no user has had a say. */
+    private function probe(int $timeoutMs): bool
     {
+        foreach ($this->gates as $gate) {
+            try {
+                $this->post("$gate/preau.v1.SessionService/Touch", '{}', false, $timeoutMs);
+                if (curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE) < 500) {
+                    return true;
+                }
+            } catch (RuntimeException | InvalidArgumentException) {
+                // The call before has logged what is wrong with this gate.
+            }
+        }
+        return false;
+    }
+
+    /** Returns the wall clock less the monotonic one. Only a jump changes it, and so the state. */
+    private function clockOffset(): float
+    {
+        $offset = microtime(true) - hrtime(true) / 1e9;
+        return abs($offset - $this->state['offset']) < 0.5 ? $this->state['offset'] : $offset;
+    }
+
+    private function post(
+        string $url,
+        string $body,
+        bool $wait,
+        int $timeoutMs,
+        bool $mayRepeat = true,
+    ): string {
         if ($this->isLocal && !$this->isOwn($this->state['socket'])) {
             $this->attach();
         }
@@ -392,7 +452,7 @@ final class Connector
             CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1,
             CURLOPT_RETURNTRANSFER => true,
             CURLOPT_CONNECTTIMEOUT_MS => $this->connectTimeoutMs,
-            CURLOPT_TIMEOUT_MS => $this->timeoutMs,
+            CURLOPT_TIMEOUT_MS => $timeoutMs,
             CURLOPT_NOSIGNAL => true,
             // An `http_proxy` in the environment must not see the secret.
             CURLOPT_PROXY => '',
@@ -410,20 +470,21 @@ final class Connector
             return $text;
         }
         $isLate = curl_errno($this->curl) === CURLE_OPERATION_TIMEDOUT;
-        $wasStalled = (hrtime(true) - $startNs) / 1e6 > $this->timeoutMs + self::STALL_MS;
+        $wasStalled = (hrtime(true) - $startNs) / 1e6 > $timeoutMs + self::STALL_MS;
         if (!$mayRepeat || !($isLate ? $wasStalled : $this->isLocal)) {
             throw new RuntimeException(curl_error($this->curl));
         }
         if (!$isLate) {
             $this->attach();
         }
-        return $this->post($url, $body, $wait, false);
+        return $this->post($url, $body, $wait, $timeoutMs, false);
     }
 
     /** Has `preau` find or start the gate of this machine. */
     private function attach(): void
     {
-        $variables = $this->variables + getenv();
+        $isRead = fn ($name) => preg_match(self::FOR_ATTACH, (string) $name);
+        $variables = $this->variables + array_filter(getenv(), $isRead, ARRAY_FILTER_USE_KEY);
         $program = ($variables['PREAU_PROGRAM'] ?? '') ?: 'preau';
         $command = [$program, 'gate', 'attach', '--output=json'];
         $output = [1 => ['pipe', 'w'], 2 => ['pipe', 'w']];

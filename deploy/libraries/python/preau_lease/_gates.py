@@ -22,6 +22,8 @@ log = logging.getLogger("preau")
 PAUSE_S = 2  # calls fail at once for this long after no gate has answered
 STALL_S = 0.25  # a timeout that comes this much too late says nothing about the gate
 ATTACH_WITHIN_S = 30
+PROBE_S = 1  # for the answer to a probe, beyond the time to connect
+MAX_CALL_BYTES = 512 << 10  # the gates' own limit
 VARIABLES = {
     "nodes": "NODES",
     "pool": "POOL",
@@ -45,7 +47,11 @@ class ConnectError(Exception):
 
 
 class RefusedError(ConnectError):
-    """The gates run, but refuse the call. That is no outage."""
+    """A gate runs, but this call has failed. That is no outage."""
+
+
+class InvalidError(RefusedError):
+    """No gate takes this call, because of its size or its content."""
 
 
 def user_key(user: str | int) -> str:
@@ -53,6 +59,14 @@ def user_key(user: str | int) -> str:
     if not isinstance(user, str | int):
         raise TypeError(f"user: {type(user).__name__} given, expected a string or a number")
     return hashlib.sha256(str(user).encode(errors="surrogatepass")).hexdigest()
+
+
+def kept_during(proof: str) -> range:
+    """Returns the seconds in which a valid proof keeps its user in without a gate."""
+    if not proof:
+        return range(0)
+    _, made, _, kept, *_ = proof.split("~")
+    return range(int(made), int(kept))
 
 
 def text_of(option: Option) -> str:
@@ -89,7 +103,8 @@ class Gates:
         self._connect_timeout_s, self._timeout_s = timeouts_s
         self._idle: list[tuple[str, http.client.HTTPConnection]] = []
         self._process, self._paused_until = os.getpid(), 0.0
-        self.down_since: float | None = None  # on the wall clock
+        self.is_down = False
+        self._clock_offset = time.time() - time.monotonic()
         self._is_local = not gates
         if self._is_local:
             self._attach()
@@ -122,67 +137,89 @@ class Gates:
         with suppress(OSError):
             self._connection(found["socket"]).close()
 
+    def now(self) -> float:
+        """Returns the wall clock, as if it had not been set back since a gate's last answer."""
+        return max(time.time(), time.monotonic() + self._clock_offset)
+
     def call(self, method: str, request: Json, may_start: bool = True) -> Json:
         """Tries each gate once, from the one that answered last. Raises ConnectError.
 
-        Unless the call `may_start` a gate, it leaves an outage to one that may.
+        Unless the call `may_start` a gate, it leaves probes and outages to one that may.
         """
         count, first, body = len(self._addresses), self._current, json.dumps(request).encode()
-        if self.down_since is not None:
+        if len(body) > MAX_CALL_BYTES:
+            raise InvalidError(f"{len(body)} bytes given, expected at most {MAX_CALL_BYTES}")
+        probe_s = self._connect_timeout_s + PROBE_S
+        if self.is_down:
             if time.monotonic() < self._paused_until or not may_start:
                 raise ConnectError("no gate answers")
-            # Only this call probes the gates, so that one page pays the timeouts and not all.
-            self._paused_until = time.monotonic() + count * self._timeout_s
-        is_refused = False
+            # Only this call tries the gates, so that one page pays the timeouts and not all.
+            self._paused_until = time.monotonic() + count * (self._timeout_s + probe_s)
+        statuses = set()
         for index in range(first, first + count):
             address = self._addresses[index % count]
             try:
-                status, answer = self._reach(address, method, body, may_start)
+                status, text = self._reach(address, method, body, self._timeout_s, may_start)
                 if status == 200:
-                    self._current, self.down_since = index % count, None
+                    answer: Json = json.loads(text)
+                    self._current, self.is_down = index % count, False
+                    self._clock_offset = time.time() - time.monotonic()
                     return answer
-                is_refused |= status < 500 or method == "Release"
-                why = f"HTTP {status}: {answer.get('message')}"
+                statuses.add(status)
+                why = f"HTTP {status}: {' '.join(text.decode(errors='replace').split())}"
             except (OSError, ValueError, http.client.HTTPException, ConnectError) as error:
                 why = repr(error)
             log.warning("%s at %s failed: %.300s", method, address, why)
-        if is_refused:
-            self._paused_until = 0
-            raise RefusedError(why)
-        self.down_since = self.down_since or time.time()
-        self._paused_until = time.monotonic() + (PAUSE_S if may_start else 0)
+        if not may_start:
+            raise ConnectError(why)
+        if any(it < 500 for it in statuses) or self._probe(probe_s):
+            self.is_down = False
+            raise InvalidError(why) if statuses & {400, 413} else RefusedError(why)
+        self.is_down, self._paused_until = True, time.monotonic() + PAUSE_S
         raise ConnectError(why)
 
-    def _reach(self, address: str, method: str, body: bytes, may_start: bool) -> tuple[int, Json]:
+    def _probe(self, timeout_s: float) -> bool:
+        """Returns whether a gate answers a call in which no user has had a say."""
+        for address in self._addresses:
+            with suppress(OSError, ValueError, http.client.HTTPException):
+                if self._reach(address, "Touch", b"{}", timeout_s, may_start=False)[0] < 500:
+                    return True
+        return False
+
+    def _reach(
+        self, address: str, method: str, body: bytes, timeout_s: float, may_start: bool
+    ) -> tuple[int, bytes]:
         began = time.monotonic()
         try:
-            return self._post(address, method, body)
+            return self._post(address, method, body, timeout_s)
         except (ConnectionError, FileNotFoundError, ssl.SSLEOFError):
             self._idle.clear()  # the connections that were kept may be stale
         except TimeoutError:
-            if time.monotonic() < began + self._timeout_s + STALL_S:
+            if time.monotonic() < began + timeout_s + STALL_S:
                 raise
         try:
-            return self._post(address, method, body)
+            return self._post(address, method, body, timeout_s)
         except (ConnectionError, FileNotFoundError):
             if not (self._is_local and may_start):
                 raise
         self._attach()
-        return self._post(self._addresses[0], method, body)
+        return self._post(self._addresses[0], method, body, timeout_s)
 
-    def _post(self, address: str, method: str, body: bytes) -> tuple[int, Json]:
+    def _post(self, address: str, method: str, body: bytes, timeout_s: float) -> tuple[int, bytes]:
         connection = self._connection(address)
         headers = {"Authorization": f"Bearer {self.secret}", "Prefer": "wait=0"}
         path = "" if self._is_local else urlsplit(address).path
         try:
+            connection.sock.settimeout(timeout_s)
             connection.request("POST", f"{path}/preau.v1.SessionService/{method}", body, headers)
             response = connection.getresponse()
-            answer = json.loads(response.read())
+            text = response.read()
         except BaseException:
             connection.close()
             raise
-        self._idle.append((address, connection))
-        return response.status, answer
+        if connection.sock:  # unless the gate has closed it
+            self._idle.append((address, connection))
+        return response.status, text
 
     def _connection(self, address: str) -> http.client.HTTPConnection:
         if self._process != os.getpid():  # the parent still uses its connections
@@ -202,7 +239,6 @@ class Gates:
         else:
             connection = http.client.HTTPConnection(url.netloc, timeout=timeout)
         connection.connect()
-        connection.sock.settimeout(self._timeout_s)
         return connection
 
 

@@ -11,7 +11,19 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 
-from ._gates import ConnectError, File, Gates, Json, Option, RefusedError, log, text_of, user_key
+from ._gates import (
+    ConnectError,
+    File,
+    Gates,
+    InvalidError,
+    Json,
+    Option,
+    RefusedError,
+    kept_during,
+    log,
+    text_of,
+    user_key,
+)
 
 MAX_BODY_BYTES = 16_384  # of a form of the waiting page
 MAX_PROOFS = 20_000
@@ -27,6 +39,12 @@ UNAVAILABLE: Json = {
     ],
     "body": "Le portail est momentanément indisponible. Réessayez dans quelques instants.\n"
     "The portal is unavailable for the moment. Please try again shortly.\n",
+}
+INVALID: Json = {
+    "passes": False,
+    "status": 400,
+    "headers": ["cache-control: no-store", "content-type: text/plain; charset=utf-8"],
+    "body": "Cette requête est trop longue ou incorrecte.\nThis request is too long or invalid.\n",
 }
 
 Request = MutableMapping[str, Any]  # WSGI's environ, or ASGI's scope
@@ -89,35 +107,38 @@ class _Guard:
             log.warning("no user in the first %d requests; check `user`", ANONYMOUS_REQUESTS)
         return ""
 
-    def _recall(self, key: str, cookies: str, at_work: Any) -> tuple[str, bool, int]:
-        """Returns the user's proof, whether it spares a call, and until when it keeps them in."""
+    def _recall(self, key: str, cookies: str, at_work: Any) -> tuple[str, bool]:
+        """Returns the user's valid proof, and whether it spares a call."""
         if self._secret != self._gates.secret:
             self._use_secret()  # a local gate has started anew
         proof = cookies.partition(self._cookie)[2].partition(";")[0]
         proof = proof or self._proofs.get((key, cookies), "")
         mac, _, rest = proof.partition("~")
         if not (proof.isascii() and hmac.compare_digest(mac, self._sign(f"{key}~~{rest}"))):
-            return "", False, 0
-        made, fresh, kept, work, _ = rest.split("~")
+            return "", False
+        made, fresh, _, work, _ = rest.split("~")
         is_known = at_work is None or work == str(int(bool(at_work)))
-        return proof, is_known and int(made) <= time.time() < int(fresh), int(kept)
+        return proof, is_known and int(made) <= time.time() < int(fresh)
 
     def _sign(self, text: str) -> str:
         mac = self._mac.copy()
         mac.update(text.encode())
         return mac.hexdigest()
 
-    def _ask(self, request: Json, cookies: str, kept: int | None) -> Json:
-        """Returns the verdict. `kept` is None for a page that only a gate can answer."""
+    def _ask(self, request: Json, cookies: str, is_relayed: bool) -> Json:
+        """Returns the verdict. Only a gate can answer for a page that `is_relayed`."""
         work = request["at_work"]
         request |= {"unix_s": int(time.time()), "at_work": work if work is None else bool(work)}
         try:
             verdict = self._gates.call("Check", request)
+        except InvalidError:
+            # A user whose session has ended could otherwise stay in by spoiling each call.
+            return INVALID
         except ConnectError as error:
-            is_in = (kept or 0) > (self._gates.down_since or time.time())
+            is_in = int(self._gates.now()) in kept_during(request["proof"])
             admits = self._admits and not isinstance(error, RefusedError)
-            return PASS if kept is not None and (is_in or admits) else UNAVAILABLE
-        if kept is not None and self._cookie not in cookies:
+            return PASS if not is_relayed and (is_in or admits) else UNAVAILABLE
+        if not is_relayed and self._cookie not in cookies:
             if len(self._proofs) >= MAX_PROOFS:
                 self._proofs = dict(list(self._proofs.items())[MAX_PROOFS // 2 :])
             self._proofs[request["user"], cookies] = verdict["proof"]
@@ -154,11 +175,11 @@ class WSGIGuard(_Guard):
         is_relayed, verdict = environ.get("PATH_INFO", "").startswith("/preau/"), PASS
         if key or is_relayed:
             at_work = self._at_work(environ) if key else None
-            proof, is_fresh, kept = self._recall(key, cookies, at_work)
+            proof, is_fresh = self._recall(key, cookies, at_work)
             if is_relayed or not is_fresh:
                 request = self._describe(environ, key, is_relayed)
                 request |= {"user": key, "proof": proof, "at_work": at_work}
-                verdict = self._ask(request, cookies, None if is_relayed else kept)
+                verdict = self._ask(request, cookies, is_relayed)
         if not verdict["passes"]:
             status, body = HTTPStatus(verdict["status"]), verdict["body"].encode()
             length = ("content-length", str(len(body)))
@@ -204,7 +225,7 @@ class ASGIGuard(_Guard):
         is_relayed = scope["type"] == "http" and path.startswith("/preau/")
         if key or is_relayed:
             at_work = await _value(self._at_work(scope)) if key else None
-            proof, is_fresh, kept = self._recall(key, cookies, at_work)
+            proof, is_fresh = self._recall(key, cookies, at_work)
             if is_relayed or not is_fresh:
                 query, peer = scope["query_string"].decode("latin-1"), scope.get("client")
                 headers = [b": ".join(it) for it in scope["headers"] if it[0] != b"authorization"]
@@ -222,7 +243,7 @@ class ASGIGuard(_Guard):
                     "is_https": scope.get("scheme") in ("https", "wss"),
                     "base": _path(base.encode()),
                 }
-                verdict = await _aside(self._ask, request, cookies, None if is_relayed else kept)
+                verdict = await _aside(self._ask, request, cookies, is_relayed)
         added = list(verdict["headers"])
 
         async def send_with_headers(message: Request) -> None:

@@ -10,11 +10,13 @@ from contextlib import suppress
 from dataclasses import dataclass, fields
 from typing import Any, Self
 
-from ._gates import ConnectError, Gates, Json, Option, log, user_key
+from ._gates import ConnectError, Gates, Json, Option, kept_during, log, user_key
 
 LOOK_EVERY_S = 0.25
 TIMEOUT_S = 2  # a gate may take 1.5 s to confirm a seat
 MAX_REFUSED = 20_000
+# Like a lease, it goes on while the machine sleeps, and can't be set.
+CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
 @dataclass(frozen=True)
@@ -33,19 +35,24 @@ class Status:
 
 @dataclass
 class _Seat:
-    """A gate's last answer. Its times are on the wall clock, which goes on while a machine sleeps."""
+    """A gate's last answer. Its times are on CLOCK."""
 
     user: str
     loop: Any  # the event loop on which the user entered
     proof: str = ""
     asked: float = 0
     cache_s: float = 0
+    kept_s: float = 0  # for how long the user stays in while the gate doesn't answer
     ends: float | None = None
     was_active: bool = False
     has_left: bool = False  # in another worker
 
     def is_fresh(self, margin_s: float) -> bool:
-        return 0 <= time.time() - self.asked < self.cache_s - margin_s
+        age_s = time.clock_gettime(CLOCK) - self.asked
+        return age_s < self.cache_s - margin_s and age_s < self.kept_s
+
+    def is_kept(self) -> bool:
+        return time.clock_gettime(CLOCK) - self.asked < self.kept_s
 
 
 class Holder:
@@ -59,7 +66,7 @@ class Holder:
         """
         if on_end is not None and not callable(on_end):
             raise ValueError(f"on_end: {on_end!r} given, expected a function of one user")
-        self._on_end, self._gates = on_end, Gates(options, timeouts_s=(TIMEOUT_S, TIMEOUT_S))
+        self._on_end, self._gates = on_end, Gates(options, timeouts_s=(1, TIMEOUT_S))
         self._status: tuple[Json, float] = ({}, time.monotonic())
         self._seats: dict[str, _Seat] = {}
         self._read_status()
@@ -71,8 +78,8 @@ class Holder:
         self._ending: set[str] = set()
         self._ended: queue.Queue[_Seat | None] = queue.Queue()
         self._closed, self._process = threading.Event(), os.getpid()
-        # Two threads, because `on_end` may hang.
-        for work in (self._follow_all, self._log_out_all):
+        # A thread for each, because the gate and `on_end` may hang.
+        for work in (self._follow_all, self._expire_all, self._log_out_all):
             threading.Thread(target=work, name="preau", daemon=True).start()
 
     @property
@@ -129,7 +136,7 @@ class Holder:
         seat = self._seats.get(user_key(user))
         if seat is None:
             return 0.0
-        return None if seat.ends is None else max(0.0, seat.ends - time.time())
+        return None if seat.ends is None else max(0.0, seat.ends - time.clock_gettime(CLOCK))
 
     def status(self) -> Status:
         """Returns the gate's slots and users, and the age of the cluster's last answer."""
@@ -156,15 +163,16 @@ class Holder:
         self.close()
 
     def _ask(self, key: str, seat: _Seat, was_active: bool | None, may_start: bool) -> bool:
-        now = time.time()
-        request = {"user": key, "proof": seat.proof, "unix_s": int(now), "was_active": was_active}
+        now, unix_s = time.clock_gettime(CLOCK), int(time.time())
+        request = {"user": key, "proof": seat.proof, "unix_s": unix_s, "was_active": was_active}
         verdict = self._gates.call("Check", request, may_start)
-        seat.proof, seat.asked, seat.cache_s = verdict["proof"], now, verdict["cache_s"]
+        seat.proof, seat.cache_s = verdict["proof"], verdict["cache_s"]
+        seat.kept_s, seat.asked = len(kept_during(seat.proof)), now
         seat.ends = None if verdict["ends_in_s"] is None else now + verdict["ends_in_s"]
         return bool(verdict["passes"])
 
     def _follow(self, key: str, seat: _Seat, may_start: bool) -> bool:
-        """Returns whether a user is still in. While no gate answers, they are."""
+        """Returns whether a user is still in. Without an answer, the last one decides."""
         was_active, seat.was_active = seat.was_active, False
         try:
             if self._ask(key, seat, was_active, may_start):
@@ -172,11 +180,15 @@ class Holder:
                 return True
         except ConnectError:
             seat.was_active |= was_active
-            return True
+            if seat.is_kept():
+                return True
+        self._end(key, seat)
+        return False
+
+    def _end(self, key: str, seat: _Seat) -> None:
         if self._seats.pop(key, None) and not seat.has_left and self._on_end:
             self._ending.add(key)
             self._ended.put(seat)
-        return False
 
     def _read_status(self) -> None:
         with suppress(ConnectError):
@@ -184,7 +196,7 @@ class Holder:
             self._status = (self._gates.call("LocalStatus", request), time.monotonic())
             for key in self._status[0]["left"]:
                 if seat := self._seats.get(key):
-                    seat.has_left, seat.cache_s = True, 0
+                    seat.has_left, seat.cache_s, seat.kept_s = True, 0, 0
 
     def _follow_all(self) -> None:
         while not self._closed.wait(LOOK_EVERY_S):
@@ -193,6 +205,14 @@ class Holder:
                 # Early, so that no request has to wait for the answer.
                 if not seat.is_fresh(2 * LOOK_EVERY_S) and self._seats.get(key) is seat:
                     self._follow(key, seat, may_start=True)
+
+    def _expire_all(self) -> None:
+        while not self._closed.wait(LOOK_EVERY_S):
+            # A gate that answers may have renewed the lease while this process was frozen.
+            if self._gates.is_down:
+                for key, seat in list(self._seats.items()):
+                    if not seat.is_kept():
+                        self._end(key, seat)
 
     def _log_out_all(self) -> None:
         while (seat := self._ended.get()) and self._on_end:

@@ -9,11 +9,13 @@ import java.io.OutputStream;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
+import java.net.StandardProtocolFamily;
 import java.net.URL;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.Channels;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.Locale;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
@@ -36,8 +38,18 @@ final class Connection implements Closeable {
   Connection(String address, SSLContext tls, int timeoutMs) throws IOException {
     this.address = address;
     if (address.startsWith("/")) {
-      SocketChannel channel = SocketChannel.open(UnixDomainSocketAddress.of(address));
+      SocketChannel channel = SocketChannel.open(StandardProtocolFamily.UNIX);
       socket = channel;
+      try {
+        // Once the backlog of a frozen gate is full, a blocking connect would never end.
+        channel.configureBlocking(false);
+        channel.connect(UnixDomainSocketAddress.of(address));
+        channel.configureBlocking(true);
+        channel.finishConnect();
+      } catch (IOException e) {
+        close();
+        throw e;
+      }
       in = new BufferedInputStream(Channels.newInputStream(channel));
       out = Channels.newOutputStream(channel);
       return;
@@ -70,10 +82,13 @@ final class Connection implements Closeable {
   }
 
   /** Makes a call. It has no timeout: another thread has to close the connection. */
-  Response post(String method, String headers, String json) throws IOException {
-    out.write(("POST " + path + "/preau.v1.SessionService/" + method + " HTTP/1.1\r\nHost: " + host
-        + "\r\n" + headers + "Content-Length: " + json.getBytes(StandardCharsets.UTF_8).length
-        + "\r\n\r\n" + json).getBytes(StandardCharsets.UTF_8));
+  Response post(String method, String headers, byte[] json) throws IOException {
+    byte[] head = ("POST " + path + "/preau.v1.SessionService/" + method + " HTTP/1.1\r\nHost: "
+        + host + "\r\n" + headers + "Content-Length: " + json.length + "\r\n\r\n")
+        .getBytes(StandardCharsets.UTF_8);
+    byte[] request = Arrays.copyOf(head, head.length + json.length);
+    System.arraycopy(json, 0, request, head.length, json.length);
+    out.write(request);
     try {
       int status = Integer.parseInt(line().split(" ")[1]);
       int length = -1;

@@ -18,6 +18,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
+import preau.connector.UnavailableException.Reason;
 
 /** Servlet filter that asks a gate about each request. Map it after the portal's login. */
 public class PreauFilter extends HttpFilter {
@@ -32,6 +33,8 @@ public class PreauFilter extends HttpFilter {
   private static final String UNAVAILABLE_TEXT =
       "Le portail est momentanément indisponible. Réessayez dans quelques instants.\n"
           + "The portal is unavailable for the moment. Please try again shortly.\n";
+  private static final String INVALID_TEXT =
+      "Cette requête est trop longue ou incorrecte.\nThis request is too long or invalid.\n";
 
   /** A session's user, and their proof if their client keeps no cookie of ours. */
   private record Visit(String key, String proof) {}
@@ -204,14 +207,16 @@ public class PreauFilter extends HttpFilter {
     try {
       verdict = gates.call("Check", call, Gates.Patience.WORKER);
     } catch (UnavailableException e) {
-      boolean isIn = proof.kept() > (gates.downSinceS == 0 ? now : gates.downSinceS);
-      if (!isRelayed && (isIn || admitWhenUnavailable && !e.isRefused)) {
+      // A user whose session has ended could otherwise stay in by spoiling each call.
+      if (e.reason == Reason.INVALID) {
+        return sendText(response, 400, INVALID_TEXT);
+      }
+      boolean admits = admitWhenUnavailable && e.reason == Reason.OUTAGE;
+      if (!isRelayed && (admits || proof.isKept(gates.nowS()))) {
         return true;
       }
       response.setHeader("Retry-After", "5");
-      response.setHeader("Cache-Control", "no-store");
-      response.setContentType("text/plain; charset=utf-8");
-      return send(response, 503, UNAVAILABLE_TEXT);
+      return sendText(response, 503, UNAVAILABLE_TEXT);
     }
     if (!isRelayed) {
       String kept = shown.isEmpty() ? verdict.get("proof").getAsString() : "";
@@ -264,6 +269,13 @@ public class PreauFilter extends HttpFilter {
     call.addProperty("is_https", request.isSecure());
     call.addProperty("base", request.getContextPath());
     return call;
+  }
+
+  private static boolean sendText(HttpServletResponse response, int status, String text)
+      throws IOException {
+    response.setHeader("Cache-Control", "no-store");
+    response.setContentType("text/plain; charset=utf-8");
+    return send(response, status, text);
   }
 
   private static boolean send(HttpServletResponse response, int status, String text)

@@ -15,6 +15,11 @@ final class Proofs {
     boolean isFresh(long now, Boolean atWork) {
       return made <= now && now < fresh && (atWork == null || work.equals(atWork ? "1" : "0"));
     }
+
+    /** Returns whether the user is in although no gate answers. */
+    boolean isKept(long now) {
+      return made <= now && now < kept;
+    }
   }
 
   final String secret;

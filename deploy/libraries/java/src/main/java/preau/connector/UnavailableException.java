@@ -4,11 +4,24 @@ package preau.connector;
 public final class UnavailableException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
-  /** Whether the gates run, but refuse the call. That is no outage. */
-  final boolean isRefused;
+  /** Why a call has failed. */
+  enum Reason {
+    /** No gate answers. */
+    OUTAGE,
+    /** A gate runs, but this call has failed. */
+    REFUSED,
+    /** No gate takes this call, because of its size or its content. */
+    INVALID
+  }
 
-  UnavailableException(String message, boolean isRefused) {
+  final Reason reason;
+
+  UnavailableException(String message) {
+    this(message, Reason.OUTAGE);
+  }
+
+  UnavailableException(String message, Reason reason) {
     super(message);
-    this.isRefused = isRefused;
+    this.reason = reason;
   }
 }

@@ -31,12 +31,15 @@ public final class Holder implements AutoCloseable {
   private static final long READY_WITHIN_NS = TimeUnit.SECONDS.toNanos(10);
   private static final int MAX_REFUSED = 100_000;
 
-  /** A gate's last answer. Its times are on the wall clock, which goes on during a sleep. */
+  /** A gate's last answer. */
   private static final class Seat {
     final String user;
     volatile String proof;
     volatile long askedMs;
+    volatile long askedNs;
     volatile long cacheMs;
+    /** For how long the user stays in while the gate doesn't answer. */
+    volatile long keptMs;
     volatile Long endsMs;
     volatile boolean wasActive;
     /** In another process. */
@@ -48,8 +51,17 @@ public final class Holder implements AutoCloseable {
     }
 
     boolean isFresh(long marginMs) {
-      long ageMs = System.currentTimeMillis() - askedMs;
-      return ageMs >= 0 && ageMs < cacheMs - marginMs;
+      return ageMs() < Math.min(cacheMs - marginMs, keptMs);
+    }
+
+    boolean isKept() {
+      return ageMs() < keptMs;
+    }
+
+    /** The wall clock can be set back, and the monotonic one stops while the machine sleeps. */
+    long ageMs() {
+      long awakeMs = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - askedNs);
+      return Math.max(System.currentTimeMillis() - askedMs, awakeMs);
     }
   }
 
@@ -77,6 +89,7 @@ public final class Holder implements AutoCloseable {
     });
     readStatus();
     Gates.daemon(this::followAll).start();
+    Gates.daemon(this::expireAll).start();
   }
 
   /** Returns the options of a new holder. */
@@ -173,6 +186,7 @@ public final class Holder implements AutoCloseable {
 
   private boolean ask(String key, Seat seat, Boolean wasActive, Patience patience) {
     long nowMs = System.currentTimeMillis();
+    final long nowNs = System.nanoTime();
     var request = new JsonObject();
     request.addProperty("user", key);
     request.addProperty("proof", seat.proof);
@@ -181,14 +195,22 @@ public final class Holder implements AutoCloseable {
     JsonObject verdict = gates.call("Check", request, patience);
     seat.proof = verdict.get("proof").getAsString();
     seat.cacheMs = 1000 * verdict.get("cache_s").getAsLong();
+    seat.keptMs = keptMs(seat.proof);
     seat.askedMs = nowMs;
+    seat.askedNs = nowNs;
     seat.endsMs = verdict.get("ends_in_s") instanceof JsonPrimitive left
         ? Long.valueOf(nowMs + 1000 * left.getAsLong())
         : null;
     return verdict.get("passes").getAsBoolean();
   }
 
-  /** Returns whether a user is still in. While no gate answers, they are. */
+  /** Reads a proof, which begins with "MAC~made~fresh~kept~", or is empty. */
+  private static long keptMs(String proof) {
+    String[] it = proof.split("~");
+    return proof.isEmpty() ? 0 : 1000 * (Long.parseLong(it[3]) - Long.parseLong(it[1]));
+  }
+
+  /** Returns whether a user is still in. Without an answer, the last one decides. */
   private boolean follow(String key, Seat seat, Patience patience) {
     boolean wasActive = seat.wasActive;
     seat.wasActive = false;
@@ -199,13 +221,19 @@ public final class Holder implements AutoCloseable {
       }
     } catch (UnavailableException e) {
       seat.wasActive |= wasActive;
-      return true;
+      if (seat.isKept()) {
+        return true;
+      }
     }
+    end(key, seat);
+    return false;
+  }
+
+  private void end(String key, Seat seat) {
     if (seats.remove(key, seat) && !seat.hasLeft) {
       ending.add(key);
       logouts.execute(() -> logOut(key, seat.user));
     }
-    return false;
   }
 
   private void followAll() {
@@ -229,6 +257,21 @@ public final class Holder implements AutoCloseable {
     }
   }
 
+  /** Has a thread of its own, because a call to a frozen gate takes seconds. */
+  private void expireAll() {
+    while (!isClosed) {
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_EVERY_MS));
+      // A gate that answers may have renewed the lease while this process was frozen.
+      if (gates.isDown()) {
+        seats.forEach((key, seat) -> {
+          if (!seat.isKept()) {
+            end(key, seat);
+          }
+        });
+      }
+    }
+  }
+
   private void readStatus() {
     var request = new JsonObject();
     request.add("last_logout", status.get("last_logout"));
@@ -243,6 +286,7 @@ public final class Holder implements AutoCloseable {
       if (seat != null) {
         seat.hasLeft = true;
         seat.cacheMs = 0;
+        seat.keptMs = 0;
       }
     }
   }
