@@ -66,6 +66,12 @@ pub fn printed(installed: &Path, cluster: &Cluster, guide: &str) -> PathBuf {
 
 /// Starts a portal that calls all gates of a site, and waits until it answers.
 pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Process {
+    let log = site.cluster.file(&format!("{}.log", portal.0));
+    launch(with_gates(dir, site, portal, policy), portal, &log).await
+}
+
+/// Returns the command that runs a portal which calls all gates of a site.
+pub fn with_gates(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Command {
     let file = |name: &str| site.cluster.file(name);
     let ca = Some(file("certs/ca.pem")).filter(|ca| ca.exists());
     let scheme = if ca.is_some() { "https" } else { "http" };
@@ -76,7 +82,7 @@ pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -
         .env("PREAU_GATES", Vec::from_iter(gates).join(","))
         .env("PREAU_SECRET_FILE", file(&format!("{}.secret", portal.0)))
         .envs(ca.map(|ca| ("PREAU_CA_FILE", ca)));
-    launch(command, portal, &file(&format!("{}.log", portal.0))).await
+    command
 }
 
 /// Returns the command that runs a portal. `policy` says what it does while no gate answers.

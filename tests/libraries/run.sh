@@ -55,7 +55,7 @@ run_php() {
 }
 
 run_node() {
-    exec node --max-http-header-size=65536 "$dir/node/portal.mjs" "$port"
+    exec node --max-http-header-size=1048576 "$dir/node/portal.mjs" "$port"
 }
 
 run_python() {
@@ -98,6 +98,8 @@ wsgi)
     run_python gunicorn --bind "127.0.0.1:$port" --workers "${WORKERS:-2}" \
         --worker-class "${WORKER_CLASS:-sync}" 'portal:wsgi()'
     ;;
-asgi) run_python uvicorn --port "$port" --factory portal:asgi ;;
+asgi)
+    run_python uvicorn --port "$port" --h11-max-incomplete-event-size 1048576 --factory portal:asgi
+    ;;
 wiki) run_wiki ;;
 esac

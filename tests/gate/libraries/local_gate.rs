@@ -11,91 +11,17 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rustix::process::Signal;
 use testkit::paths::{program, repository};
-use testkit::{Cluster, Process, eventually, free_port, local_gates, until};
+use testkit::{eventually, free_port, local_gates, until};
 use tokio::time::sleep;
 
 use super::KINDS;
+use super::machine::{Machine, fill};
 use super::pupil::{PAGE, Pupil, check_order, text};
 use crate::connected_portal::{install, launch, portal_command, printed};
 use crate::site::{POOL, REGION, run};
 use crate::user::{BROWSER, attribute};
 
 const NOBODY: u32 = 65_534;
-
-/// An account with its own state, and a cluster with one slot for each kind of portal.
-struct Machine {
-    cluster: Cluster,
-}
-
-impl Machine {
-    async fn start(nodes: u64) -> Self {
-        let cluster = Cluster::start(nodes).await;
-        let budget = format!(
-            "[[pool]]\nname = '{POOL}'\ncapacity = 5\nregion = [{{ name = '{REGION}', nominal = 5 }}]
-            class = [{{ name = 'everyone' }}, {{ name = 'teachers', priority = 'first' }}, {{ name = 'lessons' }}]"
-        );
-        cluster.preau_with(&["apply", "-f", "-"], &budget).ok();
-        Self { cluster }
-    }
-
-    fn with_variables(&self, mut command: Command) -> Command {
-        command
-            .env("PREAU_PROGRAM", program())
-            .env("PREAU_NODES", self.cluster.addresses().join(","))
-            .envs([("PREAU_POOL", POOL), ("PREAU_REGION", REGION)])
-            .env("XDG_STATE_HOME", self.cluster.file("state"));
-        command
-    }
-
-    async fn portal(&self, dir: &std::path::Path, portal: (&str, u16), context: &str) -> Process {
-        let mut command = self.with_variables(portal_command(dir, portal, "refuse"));
-        command.env("CONTEXT", context).env("WORKERS", "4");
-        let log = self.cluster.file(&format!("{}.log", portal.0));
-        launch(command, portal, &log).await
-    }
-
-    async fn portals(&self, dir: &std::path::Path, ports: [u16; 5]) -> Vec<Process> {
-        let all = KINDS.into_iter().zip(ports);
-        join_all(all.map(|portal| self.portal(dir, portal, ""))).await
-    }
-
-    fn attach(&self) -> Command {
-        let mut command = self.with_variables(Command::new(program()));
-        command.args(["gate", "attach", "--output=json"]);
-        command
-    }
-
-    fn file_of_gate(&self, name: &str) -> PathBuf {
-        let found = run(&mut self.attach()).unwrap();
-        let found: serde_json::Value = serde_json::from_str(&found).unwrap();
-        found[name].as_str().unwrap().into()
-    }
-
-    fn signal_gate(&self, signal: Signal) -> usize {
-        local_gates::signal(&self.cluster.file("state"), signal)
-    }
-
-    /// Returns the number of the gate's sessions, as the cluster knows it.
-    async fn sessions(&self) -> Vec<u64> {
-        let leases = self.cluster.leases(POOL).await;
-        Vec::from_iter(
-            leases
-                .iter()
-                .map(|it| it.report.as_ref().map_or(0, |it| it.in_use)),
-        )
-    }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        self.signal_gate(Signal::KILL);
-    }
-}
-
-async fn fill(ports: [u16; 5]) -> Vec<Pupil> {
-    let all = KINDS.iter().zip(ports);
-    join_all(all.map(|(kind, port)| Pupil::enter(port, kind, port))).await
-}
 
 /// Queues one pupil of each portal, each in a second of their own.
 async fn queue(ports: [u16; 5], prefix: &str) -> Vec<Pupil> {

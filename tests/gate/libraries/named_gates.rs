@@ -89,10 +89,10 @@ impl Region {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts three portals"]
+#[ignore = "long: starts five portals"]
 async fn programs_of_the_last_releases_guide_run_unchanged() {
-    let guide = releases::file("0.6.0", "docs/src/how-to/connect.md");
-    let Some((mut region, guide)) = Region::with(&KINDS[..3], "").await.zip(guide) else {
+    let guide = releases::file("0.7.0", "docs/src/how-to/connect.md");
+    let Some((mut region, guide)) = Region::with(&KINDS, "").await.zip(guide) else {
         return;
     };
     region.use_guide(&guide).await;

@@ -2,7 +2,7 @@
 <Server port="-1">
   <Service name="Catalina">
     <Connector address="127.0.0.1" port="${portal.port}" minSpareThreads="2"
-               maxHttpHeaderSize="65536" maxParameterCount="10000"/>
+               maxHttpHeaderSize="1048576" maxParameterCount="10000"/>
     <!-- Sessions expire within a second of their time, not within a minute. -->
     <Engine name="Catalina" defaultHost="localhost" backgroundProcessorDelay="1">
       <Host name="localhost" autoDeploy="false" deployOnStartup="false">

@@ -12,10 +12,11 @@ use testkit::certificates::Certificates;
 use testkit::network::{CLIENTS, Links};
 use testkit::node::{Node, found};
 use testkit::process::last_lines;
+use testkit::wall_clock;
 
 use super::connections::Connections;
+use crate::environment::Environment;
 use crate::environment::disk::Disk;
-use crate::environment::{Environment, wall_clock};
 
 /// The DNS name that only the certificates of nodes have.
 const PEER_NAME: &str = "nodes.chaos";

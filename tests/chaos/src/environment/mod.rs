@@ -2,16 +2,15 @@
 
 pub mod disk;
 pub mod sandbox;
-pub mod wall_clock;
 
 use std::path::{Path, PathBuf};
 
 use testkit::network::Network;
 use testkit::sh;
+use testkit::wall_clock::FakeTime;
 
 use self::disk::Disk;
 use self::sandbox::Sandbox;
-use self::wall_clock::FakeTime;
 
 /// Command prefix that kills a node when this program dies. Only a run without namespaces needs it.
 const DIE_WITH_PARENT: &[&str] = &["setpriv", "--pdeathsig", "KILL", "--"];

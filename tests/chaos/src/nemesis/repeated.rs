@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use testkit::wall_clock;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use crate::environment::disk::Freezer;
-use crate::environment::wall_clock;
 
 /// Offsets of wall clocks, in seconds.
 const CLOCK_OFFSETS_S: [i64; 7] = [-86_400, -18_000, -600, 0, 600, 18_000, 86_400];

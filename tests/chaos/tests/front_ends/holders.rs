@@ -5,6 +5,7 @@ use std::process::{ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use testkit::wall_clock::{FakeTime, set_offset};
 use testkit::{Cluster, Process, Ran, eventually, free_port, local_gates, releases, until};
 use tokio::time::sleep;
 
@@ -22,6 +23,13 @@ struct Bench<'a> {
 struct Portal(Process, BufReader<ChildStdout>);
 
 impl Portal {
+    fn spawn(driver: &mut Command) -> Self {
+        let mut process =
+            Process::spawn(driver.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();
+        let output = BufReader::new(process.child.stdout.take().unwrap());
+        Self(process, output)
+    }
+
     fn ask(&mut self, line: &str) -> String {
         // A driver that has ended has said why.
         let _ = writeln!(self.0.child.stdin.as_mut().unwrap(), "{line}");
@@ -82,17 +90,15 @@ impl Bench<'_> {
         command
     }
 
+    fn driver(&self, name: &str) -> Command {
+        let ending = self.language.1;
+        self.command(&format!(
+            "tests/libraries/holders/[dD]river.{ending} {name}"
+        ))
+    }
+
     fn start_with(&self, name: &str, variables: &[(&str, &str)]) -> Portal {
-        let file = format!(
-            "tests/libraries/holders/[dD]river.{} {name}",
-            self.language.1
-        );
-        let mut command = self.command(&file);
-        command.envs(variables.iter().copied());
-        let mut process =
-            Process::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();
-        let output = BufReader::new(process.child.stdout.take().unwrap());
-        Portal(process, output)
+        Portal::spawn(self.driver(name).envs(variables.iter().copied()))
     }
 
     /// Returns a portal that has a lease, and its name.
@@ -125,12 +131,18 @@ impl Bench<'_> {
             "py" => ("import Holder", "portal.py"),
             _ => ("import preau.lease", "Portal.java"),
         };
-        std::fs::write(self.tree.0.path().join(file), printed("connect", words)).unwrap();
-        assert_eq!(
-            Ran::from(self.command(file).output().unwrap()).ok(),
-            "come in\n"
-        );
-        self.await_no_lease("ent").await;
+        let released = releases::file("0.7.0", "docs/src/how-to/connect.md");
+        let mut programs = vec![printed("connect", words)];
+        programs.extend(released.map(|guide| block(&guide, words)));
+        programs.dedup();
+        for program in programs {
+            std::fs::write(self.tree.0.path().join(file), program).unwrap();
+            assert_eq!(
+                Ran::from(self.command(file).output().unwrap()).ok(),
+                "come in\n"
+            );
+            self.await_no_lease("ent").await;
+        }
         let nodes = format!("[::1]:1,node_1.localhost:1,{}", self.cluster.address(1));
         let name = self
             .start_with("unusual", &[("PREAU_NODES", &nodes)])
@@ -238,6 +250,35 @@ impl Bench<'_> {
         self.cluster.signal(1, Signal::CONT);
     }
 
+    /// The users of a frozen gate are logged out with its lease, although the clock is set back.
+    async fn frozen_gate(&self) {
+        self.cluster
+            .operate("pool set frozen --capacity 10 --ttl-ms 10000")
+            .await;
+        self.cluster.operate("region set frozen corse").await;
+        let Some(fake_time) = FakeTime::or_skip() else {
+            return;
+        };
+        let (mut driver, clock) = (self.driver(""), self.cluster.file("clock"));
+        set_offset(&clock, 0).unwrap();
+        fake_time.preload(&mut driver, &clock);
+        let mut portal = Portal::spawn(driver.env("PREAU_POOL", "frozen"));
+        portal.ask("ready");
+        portal.enter("active").await;
+        portal.enter("silent").await;
+        local_gates::signal(self.tree.0.path(), Signal::STOP);
+        set_offset(&clock, -3_600).unwrap();
+        portal.until("status", |it| age_s(it) >= 1).await;
+        assert_eq!(portal.ask("enter active"), "true");
+        self.await_no_lease("frozen").await;
+        assert_eq!(portal.ask("enter active"), "false");
+        let both = ["active silent", "silent active"];
+        portal.until("ended", |it| both.contains(&it)).await;
+        local_gates::signal(self.tree.0.path(), Signal::CONT);
+        portal.enter("active").await;
+        portal.ask("leave active");
+    }
+
     async fn limits_and_logouts(&self) {
         let limits = "--session-when-waiting-s 3 --session-warning-s 3";
         self.cluster
@@ -295,7 +336,7 @@ impl Bench<'_> {
         (0..10).for_each(|it| drop(first.ask(&format!("leave {it}"))));
     }
 
-    /// The filter of the last release's guide, in a pool of one slot.
+    /// A filter around the holder, as the guide of 0.6.0 has it, in a pool of one slot.
     async fn tomcat(&self) {
         self.cluster.operate("pool set one --capacity 1").await;
         self.cluster.operate("region set one corse").await;
@@ -350,6 +391,7 @@ async fn conforms<'a>(tree: &'a Tree, language: (&'a str, &'a str)) -> Bench<'a>
     bench.limits_and_logouts().await;
     bench.outage().await;
     bench.expired_lease().await;
+    bench.frozen_gate().await;
     bench
 }
 

@@ -1,9 +1,12 @@
-//! Wall clocks that jump: libfaketime, loaded into a node, reads the clock's offset from a file.
+//! Wall clocks that jump: libfaketime, loaded into a process, reads the clock's offset from a file.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::paths::repository;
+
 /// libfaketime on this machine.
+#[derive(Debug)]
 pub struct FakeTime {
     library: PathBuf,
 }
@@ -27,6 +30,11 @@ impl FakeTime {
         (jump_s > 80_000).then_some(Self { library })
     }
 
+    /// Like [`FakeTime::find`], for a test that is skipped without the library.
+    pub fn or_skip() -> Option<Self> {
+        needs::or_skip(Self::find().ok_or("not installed: libfaketime"))
+    }
+
     /// Lets a command's wall clock follow the offset in a file. The monotonic clock, by which nodes measure
     /// time, stays true: it can't be set on a real machine either.
     pub fn preload(&self, command: &mut Command, offset_file: &Path) {
@@ -35,6 +43,9 @@ impl FakeTime {
             .env("FAKETIME_TIMESTAMP_FILE", offset_file)
             .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
             .env("FAKETIME_CACHE_DURATION", "1")
+            // With it, a JVM's timed waits return at once.
+            .env("FAKETIME_FORCE_MONOTONIC_FIX", "0")
+            .env("PYTHONPATH", repository().join("tests/libraries/faketime"))
             .env("NO_FAKE_STAT", "1");
     }
 }
