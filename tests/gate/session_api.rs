@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 use testkit::network::{ALL, Links, Proxies};
 use testkit::paths::repository;
 use testkit::{Cluster, eventually};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use crate::connected_portal::{PORTAL, SECRET, is_installed, settings};
@@ -242,6 +244,17 @@ async fn bad_calls_name_their_field_and_change_nothing() {
             "{error}"
         );
     }
+    // Many clients read the answer only once they have sent everything.
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+    let (body, mut status) = (" ".repeat(16 << 20), [0; 12]);
+    let request = format!(
+        "POST /preau.v1.SessionService/Touch HTTP/1.1\r\nauthorization: Bearer {secret}\r\n\
+         host: gate\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 400");
     for (name, user) in [("Acquire", "a"), ("Release", "in")] {
         let body = || json!({ "user": user }).to_string();
         for wrong in ["", SECRET] {
