@@ -11,6 +11,7 @@
 mod accidents;
 mod accounts;
 mod attacks;
+mod backup_places;
 mod balancer;
 mod block_holders;
 mod certificates;
@@ -22,6 +23,7 @@ mod killed_front_end;
 mod killed_nodes;
 mod lease_holder;
 mod load;
+mod lost_cluster;
 mod membership;
 mod outage;
 mod outside_program;

@@ -6,7 +6,7 @@ pub use crate::rate_limits::{AddressLimiter, RateLimiter};
 pub use crate::region::{Message, Response};
 pub use crate::request::identity::{Identity, IdentityError, Person};
 pub use crate::request::{
-    Content, Cookies, MAX_PATH_BYTES, is_named_poll, local_path, operation, plain_path,
+    Content, Cookies, MAX_PATH_BYTES, Owner, is_named_poll, local_path, operation, plain_path,
 };
 pub use crate::session_api::json::read as read_call;
 pub use crate::session_api::v1::{AcquireRequest, ReleaseRequest, TouchRequest};

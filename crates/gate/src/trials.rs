@@ -16,7 +16,7 @@ use axum::http::HeaderMap;
 
 use crate::config::Action;
 use crate::request::identity::Person;
-use crate::request::{User, cookie_values};
+use crate::request::{NumberedCookies, Owner, User, numbered_name};
 
 /// Name of the cookie with the secret, and of the header in which visit and gate talk.
 pub const TRIAL: &str = "preau-trial";
@@ -87,9 +87,14 @@ impl Trials {
             return None;
         }
         let named = headers.get(KEY).and_then(|it| it.to_str().ok());
-        cookie_values(headers, TRIAL)
-            .chain(named)
-            .find_map(|it| self.open(it))
+        let cookies = cookies(headers);
+        cookies.all().chain(named).find_map(|it| self.open(it))
+    }
+
+    /// Returns the name under which a browser keeps a secret, beside those of other gates' trials.
+    pub fn cookie_name(&self, headers: &HeaderMap) -> String {
+        let owner = |it: &str| self.open(it).map_or(Owner::Unrelated, |_| Owner::Region);
+        numbered_name((TRIAL, ""), cookies(headers).number(&owner))
     }
 
     /// Notes a fault of a trial's request, and returns the trial's first one.
@@ -120,6 +125,10 @@ impl Trials {
         user.person = (!user.tokens.is_empty()).then_some(person);
         (user.is_trial, user.credential) = (true, None);
     }
+}
+
+fn cookies(headers: &HeaderMap) -> NumberedCookies {
+    NumberedCookies::read(headers, (TRIAL, ""), |_| true)
 }
 
 /// Returns the tag of a trial's secret.

@@ -116,6 +116,9 @@ impl Cli {
     /// Runs the command.
     pub fn run(&self) -> Result<(), Failure> {
         let output = self.output;
+        if self.command.is_confidential() {
+            admin::output::private::stdout()?;
+        }
         match &self.command {
             Command::Dev(args) => block_on(dev::run(args, output)),
             Command::Run(args) => block_on(run::run(args, output)),
@@ -155,6 +158,25 @@ impl Cli {
             Command::Completion(args) => completion::run(args, &mut Self::command()),
             Command::Manual(args) => manual::run(args, Self::command()),
         }
+    }
+}
+
+impl Command {
+    /// Whether it prints codes, keys, a console's address, or the names of people. `backup`,
+    /// `doctor`, `export` and `run` do so only in some cases, and see to that themselves.
+    const fn is_confidential(&self) -> bool {
+        matches!(
+            self,
+            Self::Access(_)
+                | Self::Audit(_)
+                | Self::Booking(_)
+                | Self::Budget(_)
+                | Self::Console(_)
+                | Self::Dev(_)
+                | Self::Key(_)
+                | Self::Pass(_)
+                | Self::Ticket(_)
+        )
     }
 }
 

@@ -25,6 +25,7 @@ mod migrate;
 mod nodes;
 mod periods;
 mod plan;
+mod private_output;
 mod recorded_days;
 mod replay;
 mod report;

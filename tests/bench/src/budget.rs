@@ -134,7 +134,7 @@ async fn apply_and_open(environment: &Environment, regions: usize) -> Result<(f6
     let opens = Timestamp::from_second(Timestamp::now().as_second() + OPENS_IN_S);
     let (opens, path) = (opens.map_err(failed)?, dir.path().join("budget.toml"));
     std::fs::write(&path, file(regions, opens)).map_err(failed)?;
-    let mut apply = Command::new(&environment.preau);
+    let mut apply = testkit::without_settings(Command::new(&environment.preau));
     apply.args(["apply", "--nodes", &leader, "-f"]).arg(path);
     let began = Instant::now();
     let ran = testkit::Ran::with_input(&mut apply, "");

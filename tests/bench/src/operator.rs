@@ -35,7 +35,9 @@ impl<'a> Operator<'a> {
     pub async fn run(&self, words: &[&str]) -> Result<f64, Failure> {
         let mut command = Command::new(&self.preau);
         command.args(words).args(["--nodes", &self.nodes]);
-        command.current_dir(self.dir);
+        command
+            .current_dir(self.dir)
+            .env("XDG_STATE_HOME", self.dir);
         let began = Instant::now();
         let ran = spawn_blocking(move || testkit::Ran::with_input(&mut command, ""));
         match ran.await.map_err(failed)? {

@@ -9,9 +9,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use gate::fuzzing::{
-    AcquireRequest, Content, Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, ReleaseRequest,
-    TouchRequest, TrustedProxies, is_named_poll, local_path, operation, plain_path, read_call,
-    truncated,
+    AcquireRequest, Content, Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, Owner,
+    ReleaseRequest, TouchRequest, TrustedProxies, is_named_poll, local_path, operation, plain_path,
+    read_call, truncated,
 };
 use http::header::COOKIE;
 use http::{HeaderMap, HeaderValue, Uri};
@@ -71,7 +71,7 @@ pub fn headers(data: &[u8]) {
         map.append(COOKIE, line.clone());
     }
     let cookies = Cookies::new(&gate::Config::new("ent", "normandie", Vec::new()));
-    let tokens = cookies.tokens(&map, true);
+    let tokens = cookies.tokens(&cookies.jar(&map, true), &|_| Owner::Region);
     assert!(tokens.len() <= 3, "{tokens:?}");
     for token in tokens {
         assert!(

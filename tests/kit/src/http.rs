@@ -1,5 +1,6 @@
 //! An HTTP/1.1 client, and the smallest browser and portal.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
@@ -98,24 +99,33 @@ impl Answer {
     }
 }
 
-/// A browser with one cookie, whatever its name.
+/// A browser. Like a real one, it sends its cookies to every port.
 #[derive(Debug, Default)]
 pub struct Browser {
-    cookie: String,
+    /// Values by name.
+    pub cookies: BTreeMap<String, String>,
 }
 
 impl Browser {
     /// Opens the start page at a gate, follows redirects, and says whether [`portal`] has answered.
     pub async fn visit(&mut self, gate: &str) -> bool {
-        let mut path = "/".to_owned();
+        self.open(gate, "/").await
+    }
+
+    /// Like [`Browser::visit`], for another page.
+    pub async fn open(&mut self, gate: &str, path: &str) -> bool {
+        let mut path = path.to_owned();
         for _ in 0..20 {
-            let headers = [BROWSER, &[("cookie", &self.cookie)]].concat();
+            let pairs = self.cookies.iter().map(|it| format!("{}={}", it.0, it.1));
+            let cookie = Vec::from_iter(pairs).join("; ");
+            let headers = [BROWSER, &[("cookie", &cookie)]].concat();
             let Ok(answer) = get(&format!("http://{gate}{path}"), &headers).await else {
                 return false;
             };
-            if let Some((cookie, _)) = answer.header("set-cookie").split_once(';') {
-                cookie.clone_into(&mut self.cookie);
+            for (name, value) in answer.cookies() {
+                self.cookies.insert(name.into(), value.into());
             }
+            self.cookies.retain(|_, value| !value.is_empty());
             match answer.header("location") {
                 "" => return answer.body == PAGE,
                 next => next.clone_into(&mut path),
@@ -124,9 +134,9 @@ impl Browser {
         panic!("redirected without end, last to {path}");
     }
 
-    /// Returns the token in the cookie.
+    /// Returns the token in the first cookie.
     pub fn token(&self) -> &str {
-        self.cookie.split_once('=').unwrap_or_default().1
+        self.cookies.values().next().map_or("", String::as_str)
     }
 }
 

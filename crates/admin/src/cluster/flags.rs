@@ -52,7 +52,7 @@ pub struct Args {
 }
 
 /// The flags that say who calls.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, clap::Args, serde::Serialize, serde::Deserialize)]
 #[group(skip)]
 pub struct Identity {
     /// Certificate authority of the nodes (PEM). With it, connections use TLS.
@@ -121,6 +121,15 @@ impl Args {
     /// Whether the flags name a certificate, as they do for a cluster that uses TLS.
     pub fn has_certificate(&self) -> bool {
         self.identity.has_files()
+    }
+
+    /// Returns who calls, with paths that hold in any working directory.
+    pub fn identity(&self) -> Identity {
+        let mut own = self.identity.clone();
+        for path in [&mut own.tls_ca, &mut own.tls_cert, &mut own.tls_key] {
+            *path = path.take().and_then(|it| std::path::absolute(it).ok());
+        }
+        own
     }
 
     /// Returns how to connect.

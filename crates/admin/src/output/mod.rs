@@ -8,6 +8,7 @@ pub mod limits;
 pub mod overrides;
 pub mod pool_tables;
 pub mod pools;
+pub mod private;
 pub mod screen;
 pub mod stdout;
 mod table;

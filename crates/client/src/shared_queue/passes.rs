@@ -46,7 +46,8 @@ impl SharedQueue {
         passes.any(|known| unix_s < known.pass.until_s) || inner.rules.has_lessons()
     }
 
-    fn read_pass(&self, proof: &str) -> Option<u64> {
+    /// Returns the hash of a pass's code, if a front-end of this region has signed the proof.
+    pub fn read_pass(&self, proof: &str) -> Option<u64> {
         let read = self.keys.with(|keys| self.scope.read_pass(keys, proof));
         read.ok()
     }

@@ -6,6 +6,7 @@ use axum::http::header::{COOKIE, HeaderMap};
 use client::tokens::{Kind, MAX_TOKEN_CHARS, TOKEN_LIFE_S};
 use cookie::{Cookie, SameSite, time::Duration};
 
+use super::numbered_cookies::{NumberedCookies, Owner, Owners, numbered_name};
 use crate::config::Config;
 
 /// Maximum number of cookies that the gate looks at in one request.
@@ -47,9 +48,24 @@ pub enum Outcome {
 pub struct Cookies {
     secure_name: String,
     plain_name: String,
-    /// Names of the cookie of a pass: over plain HTTP, and over HTTPS.
-    pass_names: [String; 2],
     domain: Option<String>,
+    observes: bool,
+}
+
+/// A browser's cookies with the gate's names, whichever gate has set them.
+#[derive(Debug, Clone, Default)]
+pub struct Jar {
+    /// Whether the browser has come over HTTPS.
+    secure: bool,
+    tokens: NumberedCookies,
+    passes: NumberedCookies,
+}
+
+impl Jar {
+    /// Returns the proof of a pass.
+    pub(crate) fn pass(&self, owner: Owners<'_>) -> Option<String> {
+        self.passes.candidates(owner).next().map(str::to_owned)
+    }
 }
 
 impl Cookies {
@@ -62,8 +78,8 @@ impl Cookies {
         Self {
             secure_name: name(true),
             plain_name: name(false),
-            pass_names: [false, true].map(|secure| name(secure) + PASS_SUFFIX),
             domain: config.cookie.domain.clone(),
+            observes: config.observe,
         }
     }
 
@@ -74,9 +90,24 @@ impl Cookies {
         }
     }
 
-    /// Returns the tokens in a request's cookies: seats, then tickets, then invitations, each in the browser's order.
-    pub fn tokens(&self, headers: &HeaderMap, secure: bool) -> Vec<String> {
-        let ours = values(headers, self.name(secure)).filter_map(|value| {
+    /// Reads a request's cookies.
+    pub fn jar(&self, headers: &HeaderMap, secure: bool) -> Jar {
+        let name = self.name(secure);
+        let is_token = |it: &str| it.len() <= MAX_TOKEN_CHARS && Kind::of(it).is_some();
+        let is_proof = |it: &str| it.len() <= MAX_PROOF_CHARS;
+        Jar {
+            secure,
+            tokens: NumberedCookies::read(headers, (name, ""), is_token),
+            passes: NumberedCookies::read(headers, (name, PASS_SUFFIX), is_proof),
+        }
+    }
+
+    /// Returns a browser's tokens: seats, then tickets, then invitations, each in the browser's order.
+    pub fn tokens(&self, jar: &Jar, owner: Owners<'_>) -> Vec<String> {
+        // An observer verifies nothing later. It would count each renewed seat as a new user.
+        let is_usable = |it: &&str| !self.observes || owner(it) == Owner::Region;
+        let ours = jar.tokens.candidates(owner).filter(is_usable);
+        let ours = ours.filter_map(|value| {
             let rank = match Kind::of(value)? {
                 Kind::Seat => 0,
                 Kind::Ticket => 1,
@@ -103,16 +134,20 @@ impl Cookies {
         self.domain.is_some()
     }
 
-    /// Returns the proof of a pass in a request's cookies.
-    pub(crate) fn pass(&self, headers: &HeaderMap, secure: bool) -> Option<String> {
-        cookie_values(headers, &self.pass_names[usize::from(secure)])
-            .find(|it| it.len() <= MAX_PROOF_CHARS)
-            .map(str::to_owned)
+    /// Returns the name of a browser's receipt. It has no signature, and so follows the token.
+    fn receipt_name(&self, jar: &Jar, owner: Owners<'_>) -> String {
+        let name = (self.name(jar.secure), RECEIPT_SUFFIX);
+        numbered_name(name, jar.tokens.number(owner))
     }
 
     /// Returns the receipt in a request's cookies.
-    pub(crate) fn receipt(&self, headers: &HeaderMap, secure: bool) -> Option<Receipt> {
-        let name = self.name(secure).to_owned() + RECEIPT_SUFFIX;
+    pub(crate) fn receipt(
+        &self,
+        headers: &HeaderMap,
+        jar: &Jar,
+        owner: Owners<'_>,
+    ) -> Option<Receipt> {
+        let name = self.receipt_name(jar, owner);
         let (number, outcome) = cookie_values(headers, &name).next()?.split_once('.')?;
         let mut all = [Outcome::Unknown, Outcome::Accepted, Outcome::Shown].into_iter();
         Some(Receipt {
@@ -122,15 +157,27 @@ impl Cookies {
     }
 
     /// Returns the `Set-Cookie` header by which a browser keeps a receipt.
-    pub(crate) fn set_receipt(&self, receipt: Receipt, secure: bool) -> Option<HeaderValue> {
-        let name = self.name(secure).to_owned() + RECEIPT_SUFFIX;
+    pub(crate) fn set_receipt(
+        &self,
+        receipt: Receipt,
+        jar: &Jar,
+        owner: Owners<'_>,
+    ) -> Option<HeaderValue> {
+        let name = self.receipt_name(jar, owner);
         let value = format!("{}.{}", receipt.number, receipt.outcome as u8);
-        self.build(&name, &value, TOKEN_LIFE_S, secure)
+        self.build(&name, &value, TOKEN_LIFE_S, jar.secure)
     }
 
     /// Returns the `Set-Cookie` header by which a browser keeps a token for `max_age_s` seconds.
-    pub(crate) fn set(&self, token: &str, max_age_s: u32, secure: bool) -> Option<HeaderValue> {
-        self.build(self.name(secure), token, max_age_s, secure)
+    pub(crate) fn set(
+        &self,
+        token: &str,
+        max_age_s: u32,
+        jar: &Jar,
+        owner: Owners<'_>,
+    ) -> Option<HeaderValue> {
+        let name = numbered_name((self.name(jar.secure), ""), jar.tokens.number(owner));
+        self.build(&name, token, max_age_s, jar.secure)
     }
 
     /// Returns the `Set-Cookie` header by which a browser keeps the proof of a pass for `max_age_s` seconds.
@@ -138,14 +185,12 @@ impl Cookies {
         &self,
         proof: &str,
         max_age_s: u32,
-        secure: bool,
+        jar: &Jar,
+        owner: Owners<'_>,
     ) -> Option<HeaderValue> {
-        self.build(
-            &self.pass_names[usize::from(secure)],
-            proof,
-            max_age_s,
-            secure,
-        )
+        let name = (self.name(jar.secure), PASS_SUFFIX);
+        let name = numbered_name(name, jar.passes.number(owner));
+        self.build(&name, proof, max_age_s, jar.secure)
     }
 
     fn build(&self, name: &str, value: &str, max_age_s: u32, secure: bool) -> Option<HeaderValue> {
@@ -161,9 +206,11 @@ impl Cookies {
         HeaderValue::from_str(&cookie.build().to_string()).ok()
     }
 
-    /// Returns the `Set-Cookie` header by which a browser deletes the cookie.
-    pub(crate) fn delete(&self, secure: bool) -> Option<HeaderValue> {
-        self.set("", 0, secure)
+    /// Returns the `Set-Cookie` headers by which a browser deletes this region's tokens.
+    pub(crate) fn delete(&self, jar: &Jar, owner: Owners<'_>) -> Vec<HeaderValue> {
+        let numbers = jar.tokens.numbers(owner).into_iter();
+        let names = numbers.map(|it| numbered_name((self.name(jar.secure), ""), it));
+        Vec::from_iter(names.filter_map(|it| self.build(&it, "", 0, jar.secure)))
     }
 }
 
@@ -183,24 +230,24 @@ pub fn only_over_https(set_cookie: &HeaderValue) -> Option<HeaderValue> {
     HeaderValue::from_bytes(&[set_cookie.as_bytes(), b"; Secure"].concat()).ok()
 }
 
-/// Returns the values of all cookies with this name that aren't too long for a token.
-fn values<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> {
-    cookie_values(headers, name).filter(|value| value.len() <= MAX_TOKEN_CHARS)
+/// Returns the values of all cookies with this name.
+pub fn cookie_values<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> {
+    cookie_pairs(headers)
+        .filter_map(move |pair| unquoted(pair.strip_prefix(name.as_bytes())?.strip_prefix(b"=")?))
 }
 
-/// Returns the values of all cookies with this name, without quotes (RFC 6265, section 4.1.1).
-pub fn cookie_values<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> {
+/// Returns each `NAME=VALUE` of a request as bytes: the portal's cookies needn't be valid UTF-8.
+pub(super) fn cookie_pairs(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
     let lines = headers.get_all(COOKIE).into_iter();
-    // Bytes, not text: the portal's cookies needn't be valid UTF-8.
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    pairs.take(MAX_COOKIES).filter_map(move |pair| {
-        let value = pair.trim_ascii().strip_prefix(name.as_bytes())?;
-        let value = std::str::from_utf8(value.strip_prefix(b"=")?).ok()?;
-        let unquoted = value
-            .strip_prefix('"')
-            .and_then(|rest| rest.strip_suffix('"'));
-        Some(unquoted.unwrap_or(value))
-    })
+    pairs.take(MAX_COOKIES).map(<[u8]>::trim_ascii)
+}
+
+/// Returns a cookie's value without quotes (RFC 6265, section 4.1.1).
+pub(super) fn unquoted(value: &[u8]) -> Option<&str> {
+    let value = std::str::from_utf8(value).ok()?;
+    let inner = value.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+    Some(inner.unwrap_or(value))
 }
 
 #[cfg(test)]
@@ -216,18 +263,30 @@ mod tests {
         Cookies::new(&Config::new("ent", "normandie", Vec::new()))
     }
 
+    fn own(_: &str) -> Owner {
+        Owner::Region
+    }
+
+    fn empty(secure: bool) -> Jar {
+        cookies().jar(&HeaderMap::new(), secure)
+    }
+
+    fn tokens_in(headers: &HeaderMap, secure: bool) -> Vec<String> {
+        cookies().tokens(&cookies().jar(headers, secure), &own)
+    }
+
     fn tokens(lines: &[&[u8]]) -> Vec<String> {
         let mut headers = HeaderMap::new();
         for line in lines {
             headers.append(COOKIE, HeaderValue::from_bytes(line).unwrap());
         }
-        cookies().tokens(&headers, true)
+        tokens_in(&headers, true)
     }
 
     #[test]
     fn cookie_is_bound_to_its_host_and_hidden_from_scripts() {
         assert_eq!(
-            cookies().set(INVITATION, 120, true).unwrap(),
+            cookies().set(INVITATION, 120, &empty(true), &own).unwrap(),
             format!(
                 "__Host-preau-ent={INVITATION}; HttpOnly; SameSite=Lax; Secure; Path=/; Max-Age=120"
             )
@@ -237,24 +296,49 @@ mod tests {
     #[test]
     fn a_pass_has_its_own_cookie() {
         let (cookies, mut headers) = (cookies(), HeaderMap::new());
-        assert_eq!(cookies.pass(&headers, true), None);
-        let set = cookies.set_pass("proof", 120, true).unwrap();
+        assert_eq!(cookies.jar(&headers, true).pass(&own), None);
+        let set = cookies.set_pass("proof", 120, &empty(true), &own).unwrap();
         let pair = set.to_str().unwrap().split(';').next().unwrap();
         headers.append(COOKIE, pair.parse().unwrap());
-        assert_eq!(cookies.pass(&headers, true), Some("proof".into()));
-        assert!(cookies.tokens(&headers, true).is_empty());
+        assert_eq!(cookies.jar(&headers, true).pass(&own), Some("proof".into()));
+        assert!(tokens_in(&headers, true).is_empty());
+    }
+
+    #[test]
+    fn pass_receipt_and_deletion_leave_an_unrelated_gates_cookies_alone() {
+        let line = format!(
+            "preau-ent={OTHER_SEAT}; preau-ent-pass={OTHER_SEAT}; preau-ent-sent=1.1; \
+             preau-ent-2={TICKET}; preau-ent-2-sent=2.1"
+        );
+        let headers = HeaderMap::from_iter([(COOKIE, line.parse().unwrap())]);
+        let owner = |value: &str| match value {
+            OTHER_SEAT => Owner::Unrelated,
+            _ => Owner::Region,
+        };
+        let (cookies, jar) = (cookies(), cookies().jar(&headers, false));
+        assert_eq!(cookies.tokens(&jar, &owner), [TICKET]);
+        let receipt = cookies.receipt(&headers, &jar, &owner).unwrap();
+        assert_eq!(receipt.number, 2);
+        for (set, start) in [
+            (cookies.set_receipt(receipt, &jar, &owner), "-2-sent=2.1;"),
+            (cookies.set_pass("a", 1, &jar, &owner), "-2-pass=a;"),
+            (cookies.delete(&jar, &owner).pop(), "-2=;"),
+        ] {
+            let set = set.unwrap().to_str().unwrap().to_owned();
+            assert!(set.starts_with(&format!("preau-ent{start}")), "{set}");
+        }
     }
 
     #[test]
     fn a_cookie_from_plain_http_is_never_read_over_https() {
         let (cookies, mut headers) = (cookies(), HeaderMap::new());
-        let set = cookies.set(TICKET, 120, false).unwrap();
+        let set = cookies.set(TICKET, 120, &empty(false), &own).unwrap();
         let set = set.to_str().unwrap();
         assert!(!set.contains("Secure"), "{set}");
         let pair = set.split(';').next().unwrap();
         headers.append(COOKIE, pair.parse().unwrap());
-        assert_eq!(cookies.tokens(&headers, false), [TICKET]);
-        assert!(cookies.tokens(&headers, true).is_empty());
+        assert_eq!(tokens_in(&headers, false), [TICKET]);
+        assert!(tokens_in(&headers, true).is_empty());
     }
 
     #[test]

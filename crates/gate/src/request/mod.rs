@@ -7,6 +7,7 @@ mod cookies;
 mod credentials;
 mod health_checks;
 pub mod identity;
+mod numbered_cookies;
 mod operation;
 mod portal_request;
 mod robots;
@@ -30,8 +31,10 @@ pub use browser_headers::{
     accepted_languages, is_browser, is_cross_origin, is_office, is_speculation, opens_document,
 };
 pub use content::{Content, MAX_SHORT_BYTES};
-pub use cookies::{Cookies, Outcome, Receipt, across_sites, cookie_values, only_over_https};
+pub use cookies::{Cookies, Jar, Outcome, Receipt, across_sites, cookie_values, only_over_https};
 pub use health_checks::CheckSign;
+pub(crate) use numbered_cookies::{NumberedCookies, numbered_name};
+pub use numbered_cookies::{Owner, Owners};
 pub use operation::{is_named_poll, operation};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 pub use robots::Robot;
@@ -110,7 +113,7 @@ impl RequestReader {
     }
 
     /// Returns the user who makes a request.
-    pub fn user(&self, peer: Option<SocketAddr>, headers: &HeaderMap) -> User {
+    pub fn user(&self, peer: Option<SocketAddr>, headers: &HeaderMap, owner: Owners<'_>) -> User {
         let address = peer.map(|peer| {
             let forwarded_for = headers.get_all(X_FORWARDED_FOR).into_iter();
             self.trusted_proxies.client(peer.ip(), forwarded_for)
@@ -120,7 +123,8 @@ impl RequestReader {
             Some(schemes) => !is_plain_http(schemes),
             None => self.over_https,
         };
-        let mut tokens = self.cookies.tokens(headers, over_https);
+        let jar = self.cookies.jar(headers, over_https);
+        let mut tokens = self.cookies.tokens(&jar, owner);
         tokens.extend(header_token(headers));
         let person = self
             .identity
@@ -134,7 +138,8 @@ impl RequestReader {
             address,
             tokens,
             person,
-            pass: self.cookies.pass(headers, over_https),
+            pass: jar.pass(owner),
+            jar,
             class: self.class(headers, "/"),
             work: None,
             over_https,
@@ -203,8 +208,9 @@ impl RequestReader {
         peer: Option<SocketAddr>,
         target: Option<&Target<'_>>,
         headers: &HeaderMap,
+        owner: Owners<'_>,
     ) -> (User, PortalRequest) {
-        let mut user = self.user(peer, headers);
+        let mut user = self.user(peer, headers, owner);
         user.credential = self.credentials.in_head(target, headers);
         let Some(target) = target else {
             return (user, PortalRequest::new(&Method::GET, b"/", headers));
@@ -228,7 +234,7 @@ impl RequestReader {
         if wanted.kind == RequestKind::Form {
             wanted.receipt = self
                 .cookies
-                .receipt(headers, user.over_https)
+                .receipt(headers, &user.jar, owner)
                 .map(|it| it.number);
         }
         user.drops_pass = logs_out && user.pass.is_some();
@@ -399,7 +405,9 @@ mod tests {
                 let name = axum::http::HeaderName::from_static(name);
                 (name, value.parse().unwrap())
             });
-            reader.user(None, &headers.collect()).over_https
+            reader
+                .user(None, &headers.collect(), &|_| Owner::Region)
+                .over_https
         };
         assert!(over_https(None) && over_https(Some("https")));
         for plain in ["http", "HTTP", "ws", "http, http"] {

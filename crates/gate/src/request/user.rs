@@ -7,8 +7,8 @@ use client::tokens::Kind;
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
-use super::Receipt;
 use super::identity::Person;
+use super::{Jar, Receipt};
 
 /// The user who makes a request, as far as its headers tell.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -18,6 +18,9 @@ pub struct User {
     pub address: Option<IpAddr>,
     /// Tokens of the user, the best first: a browser may keep several cookies with the gate's name.
     pub tokens: Vec<String>,
+    /// The browser's cookies, which decide the name of a new one.
+    #[serde(skip)]
+    pub jar: Jar,
     /// The person who uses the browser or app, if the portal's login says so. One person may use several.
     pub person: Option<Person>,
     /// Proof that the user took a pass.

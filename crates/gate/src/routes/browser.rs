@@ -25,7 +25,7 @@ use crate::responses::{
     see_other,
 };
 use crate::return_path::TO_PORTAL;
-use crate::trials::{TRIAL, TRIAL_LIFE};
+use crate::trials::TRIAL_LIFE;
 use crate::user_status::{self, PassForm, UserStatus};
 use crate::waiting_room::{POLL_PATH, WaitingRoom};
 
@@ -369,9 +369,7 @@ async fn take_pass(
     match room.admission.take_pass(code, &user).await {
         Ok((proof, max_age_s)) => {
             let mut response = go_on();
-            let cookies = &room.requests.load().cookies;
-            let cookie = cookies.set_pass(&proof, max_age_s, user.over_https);
-            if let Some(cookie) = WaitingRoom::for_browser(cookie, &user) {
+            if let Some(cookie) = room.pass_cookie(&proof, max_age_s, &user) {
                 response.headers_mut().append(SET_COOKIE, cookie);
             }
             response
@@ -421,8 +419,9 @@ async fn begin_trial(State(room): State<Arc<WaitingRoom>>, parts: request::Parts
     };
     let mut response = see_other(parameters.to());
     let life_s = TRIAL_LIFE.as_secs();
+    let name = room.trials.cookie_name(&parts.headers);
     // Without `cookie.domain` and `Secure`: the browser must keep it even if those are wrong.
-    let cookie = format!("{TRIAL}={secret:x}; Path=/; Max-Age={life_s}; HttpOnly; SameSite=Lax");
+    let cookie = format!("{name}={secret:x}; Path=/; Max-Age={life_s}; HttpOnly; SameSite=Lax");
     response
         .headers_mut()
         .extend(cookie.try_into().ok().map(|it| (SET_COOKIE, it)));

@@ -124,7 +124,10 @@ impl Calls {
             content: Content::Unseen,
         };
         let reader = room.requests.load_full();
-        let (user, mut wanted) = reader.portal_request(peer(&call.head), Some(&target), headers);
+        let (user, mut wanted) =
+            reader.portal_request(peer(&call.head), Some(&target), headers, &|it| {
+                room.owner(it)
+            });
         wanted.is_start |= request.starts_work;
         // A portal has vouched for this user, so the limits by address don't apply.
         let mut user = User {

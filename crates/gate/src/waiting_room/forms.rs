@@ -37,7 +37,7 @@ impl WaitingRoom {
             .requests
             .load()
             .cookies
-            .receipt(headers, user.over_https);
+            .receipt(headers, &user.jar, &|it| self.owner(it));
         match receipt.map_or(Outcome::Unknown, |it| it.outcome) {
             Outcome::Unknown => Some(Submission::Unconfirmed),
             Outcome::Accepted => Some(Submission::Delivered),

@@ -130,7 +130,8 @@ impl WaitingRoom {
         if let Some(user) = parts.extensions.get::<User>() {
             return user.clone();
         }
-        let mut user = self.requests.load().user(peer(parts), &parts.headers);
+        let reader = self.requests.load();
+        let mut user = reader.user(peer(parts), &parts.headers, &|it| self.owner(it));
         self.trials.mark(&mut user, &parts.headers, None);
         // Any host may have got a trial's tag, so it marks only a poll that takes no place.
         user.is_trial |= user.tokens.is_empty()
@@ -161,7 +162,8 @@ impl WaitingRoom {
         headers: &HeaderMap,
     ) -> (User, PortalRequest) {
         let (reader, admission) = (self.requests.load(), &self.admission);
-        let (mut user, mut wanted) = reader.portal_request(peer, target, headers);
+        let owner = |it: &str| self.owner(it);
+        let (mut user, mut wanted) = reader.portal_request(peer, target, headers, &owner);
         self.trials
             .mark(&mut user, headers, wanted.rule.map(|it| it.1));
         if user.is_trial {

@@ -45,6 +45,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let why = "the cluster has no pool, so there is no budget to export";
         return Err(Failure::operation(why).hint("Check --nodes, or load one: preau apply -f FILE"));
     }
+    if !own.access.is_empty() {
+        admin::output::private::stdout()?;
+    }
     // Any other caller reads only their own role.
     if matches!(&own.access[..], [only] if only.role != Role::Admin) {
         budget.insert_str(

@@ -256,7 +256,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             events.as_deref(),
             args.language,
         );
-        std::fs::write(path, page.map_err(Failure::operation)?)
+        // The page names the operators who have acted.
+        admin::output::private::write(path, page.map_err(Failure::operation)?.as_bytes())
             .map_err(|why| unwritable(path, &why))?;
     }
     show(

@@ -63,8 +63,11 @@ impl Diagnosed {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
-    let mut survey = Survey::new(cluster);
+    let mut survey = Survey::new(cluster.clone());
     let status = survey.take().await?;
+    let pools = status.budget.iter().flat_map(|it| &it.pools);
+    crate::known_clusters::KnownClusters::new(&args.cluster, &cluster, &status.cluster_id)
+        .remember(&Vec::from_iter(pools.map(|it| &*it.name)));
     let outcome = survey.outcome(&status).await;
     let diagnosed = Diagnosed {
         findings: outcome.findings(diagnose(&status)),

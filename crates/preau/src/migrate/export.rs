@@ -16,7 +16,7 @@ pub struct Export {
 
 #[derive(Debug, Deserialize)]
 pub struct Pool {
-    name: String,
+    pub name: String,
     capacity: u64,
     ttl_ms: u64,
     drift_ppm: u32,

@@ -57,7 +57,12 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let why = "the cluster has pools already, so it can't tell which slots are still in use";
         return Err(Failure::operation(why).hint("Migrate into a new cluster."));
     }
+    let known = crate::known_clusters::KnownClusters::ask(&args.cluster, &cluster).await?;
     cluster.send(changes, now.revision).await?;
+    known.remember_new(
+        &Vec::from_iter(export.pools.iter().map(|it| &*it.name)),
+        &[],
+    );
     let later = export.later_changes(now_s);
     if !later.is_empty() {
         cluster.send(later, 0).await?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::Value;
-use testkit::http::{BROWSER, Browser, get, portal};
+use testkit::http::{BROWSER, Browser, Client, get, portal};
 use testkit::{Process, Ran, TIMEOUT, command, free_address, preau, preau_with, until};
 
 /// A running `preau run`. Dropping it is `kill -9`.
@@ -323,4 +323,49 @@ fn restart_with_other_limits_ends_no_emergency() {
     assert_eq!(limits(&school), [2, 6]);
     school.run("pool reset ent --all").ok();
     assert_eq!(limits(&school), [15, 150]);
+}
+
+#[tokio::test]
+async fn portals_on_one_host_name_leave_each_others_seats_and_passes_alone() {
+    let (homes, upstream) = ([(); 3].map(|()| tempfile::tempdir().unwrap()), portal());
+    let observing = homes[2].path().join("gate.toml");
+    std::fs::write(&observing, "observe = true").unwrap();
+    let flags = [&[][..], &[], &["-c", observing.to_str().unwrap()]];
+    let schools = [0, 1, 2].map(|nth| School::anywhere(homes[nth].path(), &upstream, flags[nth]));
+    let gates = [0, 1, 2].map(|nth: usize| schools[nth].started["listen"].as_str().unwrap());
+    let mut pupil = Browser::default();
+    for gate in gates {
+        until("the pupil is in", async || pupil.visit(gate).await).await;
+        assert!(pupil.visit(gate).await);
+    }
+    // Each portal has one slot, so only her own seat lets her in.
+    assert!(!Browser::default().visit(gates[0]).await);
+    for gate in gates.repeat(2) {
+        assert!(pupil.visit(gate).await, "{gate}: {pupil:?}");
+    }
+    let names = |browser: &Browser| Vec::from_iter(browser.cookies.keys().cloned());
+    assert_eq!(names(&pupil), ["preau-ent", "preau-ent-2", "preau-ent-3"]);
+
+    let mut teacher = Browser::default();
+    for (nth, name) in [(0, "preau-ent-pass"), (1, "preau-ent-2-pass")] {
+        let add = "pass add staff --class everyone --until 1h --most 9 --output json";
+        let code = schools[nth].run(add).json()["code"].take();
+        let link = format!("/preau/pass?code={}", code.as_str().unwrap());
+        until("the teacher has the pass", async || {
+            teacher.open(gates[nth], &link).await;
+            teacher.cookies.contains_key(name)
+        })
+        .await;
+    }
+
+    let leave = format!("http://{}/preau/leave", gates[1]);
+    let pairs = pupil.cookies.iter().map(|it| format!("{}={}", it.0, it.1));
+    let cookie = Vec::from_iter(pairs).join("; ");
+    let (client, headers) = (Client::default(), [("cookie", &*cookie)]);
+    let left = client.send("POST", &leave, &headers, "".into()).await;
+    assert_eq!(
+        Vec::from_iter(left.unwrap().cookies()),
+        [("preau-ent-2", "")]
+    );
+    assert!(pupil.visit(gates[0]).await);
 }

@@ -5,12 +5,15 @@ use admin::failure::Failure;
 use admin::output::layers::Layers;
 use admin::output::{Output, note};
 use admin::zone::now_s;
+use api::status::Reason;
 use calendar::plan;
 use quota::{Class, Place, PoolBudget, Refusal, Setting, Value};
 
+use crate::commands::apply::lost_pool_refusal;
 use crate::commands::apply::overrides::Overridden;
 use crate::commands::booking::warn_of_misfit;
 use crate::commands::setting_flags::{self, Flags};
+use crate::known_clusters::KnownClusters;
 
 /// Create a pool, or change one. Flags that you leave out change nothing.
 ///
@@ -40,6 +43,18 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     let name = names.pool(&args.name);
     let capacity = args.settings.get(Setting::Capacity).and_then(Value::number);
+    let mut memory = None;
+    if capacity.is_some()
+        && cluster
+            .live(&name)
+            .await
+            .is_err_and(|it| it.is(Reason::NoSuchPool))
+    {
+        let known = memory.insert(KnownClusters::ask(&args.cluster, &cluster).await?);
+        if let Some(lost) = known.lost(&[&name]).await.first() {
+            return Err(lost_pool_refusal(known, lost));
+        }
+    }
     let decide = |live: &Live| {
         let known = live.pools.first();
         let from = known.map(|it| &it.budget);
@@ -61,6 +76,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Ok(edits)
     };
     let changed = cluster.edit_live(&name, decide).await?;
+    memory.inspect(|it| it.remember_new(&[&name], &[]));
     for pool in cluster.live(&name).await.unwrap_or_default().pools {
         Overridden::print_of(&pool, &Place::default());
         capacity
