@@ -1,7 +1,5 @@
 //! `preau key`: keys for signing tickets and seats.
 
-use std::os::fd::AsFd as _;
-
 use admin::failure::Failure;
 use admin::output::Output;
 use clap::Subcommand;
@@ -50,8 +48,5 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let Command::New(new) = &args.command;
     let line = new_key(new.id).map_err(|why| Failure::operation(why.to_string()))?;
     let line = line.trim_end().to_owned();
-    // The shell has made the file, by its umask. A gate says so if the file stays open to all.
-    let stdout = std::io::stdout().as_fd().try_clone_to_owned();
-    let _ = stdout.and_then(|it| text_file::make_private(&it.into()));
     output.show(&NewKey { id: new.id, line }, |key| key.line.clone())
 }

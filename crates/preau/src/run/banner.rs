@@ -4,8 +4,8 @@ use std::io::{IsTerminal as _, stdout};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use admin::output::counted;
 use admin::output::pools::Pool;
+use admin::output::{counted, private};
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
@@ -46,7 +46,7 @@ impl Banner {
         }
         // A service's output is a log, and the console shows the audit trail.
         let is_log = std::env::var_os("JOURNAL_STREAM").is_some() && !stdout().is_terminal();
-        let console = match is_log {
+        let console = match is_log || private::stdout().is_err() {
             true => format!("see {}", self.data.join(CONSOLE).display()),
             false => format!("{}  (keep it secret)", self.console),
         };

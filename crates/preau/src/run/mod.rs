@@ -17,7 +17,7 @@ use admin::cluster::Cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::pools::Pools;
-use admin::output::{Output, warn};
+use admin::output::{Output, private, warn};
 use api::accounts::Admins;
 use client::Options;
 use gate::Gate;
@@ -133,6 +133,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         config.nodes = vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port)).to_string()];
         Gate::check(&config).map_err(gate_command::failure)?;
         return gate_command::confirm(&config);
+    }
+    if output == Output::Json {
+        private::stdout()?;
     }
     let data = Data::open(args.data.as_deref())?;
     let last = data.last_start()?;

@@ -10,6 +10,7 @@ use admin::budget_file::audit_event::Event;
 use admin::cluster::Cluster;
 use admin::diagnosis::Status;
 use admin::failure::Failure;
+use admin::output::private;
 use admin::output::time::utc_text;
 use admin::toml_file;
 use api::v1;
@@ -118,7 +119,7 @@ pub fn write(
     };
     let text = serde_json::to_string_pretty(&bundle).map_err(|why| failed(&why))?;
     admin::output::stdout::make_way_for(path);
-    fs::write(path, text).map_err(|why| failed(&why))?;
+    private::write(path, text.as_bytes()).map_err(|why| failed(&why))?;
     eprintln!("wrote {}; read it before you send it", path.display());
     Ok(())
 }
