@@ -138,6 +138,8 @@ on_machine preau config check --config /etc/preau/node.toml
 on_machine systemctl enable --quiet --now preau-node
 export PREAU_NODES=127.0.0.1:4501
 on_machine preau init
+# The school's cluster had a pool of the same name, and this one doesn't replace it.
+on_machine sh -c 'rm -rf ~/.local/state/preau-operator'
 on_machine preau pool set ent --capacity 100
 on_machine preau region set ent normandie --nominal 100
 on_machine sh -c 'cat >>/etc/preau/gate.toml' <<'SETTINGS'

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use preau::crowd::{Crowd, Running};
 use rustix::process::Signal;
-use testkit::{Cluster, eventually, until};
+use testkit::{Cluster, Ran, eventually, until};
 use tokio::time::sleep;
 
 use crate::site::{POOL, REGION, Site, check, crowd};
@@ -180,4 +180,21 @@ async fn pool_recovers_when_its_first_gate_calls_only_after_the_apply() {
     })
     .await;
     check_within_budget(&site, &mut users).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plain_apply_on_a_new_node_at_another_address_lets_no_further_user_in() {
+    let (mut site, mut users) = full_portal().await;
+    site.cluster.kill(1);
+    let new = Cluster::start(1).await;
+    let mut apply = testkit::command();
+    apply.env("XDG_STATE_HOME", site.cluster.operator_state());
+    apply.args(["apply", "--nodes", new.address(1), "-f"]);
+    Ran::with_input(apply.arg(site.cluster.file("budget.toml")), "").ok();
+
+    let take = ["lease", "take", POOL, REGION, "other", "--wanted", "2"];
+    assert_eq!(new.json(&take)["slots"], 0);
+    for user in &mut users {
+        assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
+    }
 }

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 
-use crate::paths::program;
+use crate::paths::{cache, program};
 
 /// Result of a command.
 #[derive(Debug)]
@@ -124,9 +124,14 @@ pub fn preau_as_nobody(args: &[&str]) -> Option<Ran> {
     Some(preau.args(args).output().unwrap().into())
 }
 
-/// Removes the `PREAU_*` variables, which configure the user's own nodes.
+/// Removes the `PREAU_*` variables, which configure the user's own nodes. The command also gets
+/// an empty state directory, or it would take other tests' clusters for lost ones.
 pub fn without_settings(command: Command) -> Command {
     let mut command = without(command, &["PREAU_"]);
+    if command.get_envs().all(|it| it.0 != "XDG_STATE_HOME") {
+        let state = cache("state").join(format!("{:x}", fastrand::u64(..)));
+        command.env("XDG_STATE_HOME", state);
+    }
     // A planted bug has to reach real nodes too.
     command.envs(std::env::vars_os().filter(|it| it.0 == "PREAU_MUTATION"));
     command

@@ -12,6 +12,7 @@ use quota::limits::MAX_RESTORE_PART_BYTES;
 
 use super::apply::RECOVERS;
 use super::backup::{self, Content};
+use crate::known_clusters::KnownClusters;
 
 const UNDO: &str = "A restore sets all free slots aside for a lease lifetime. To go back to an \
     earlier budget, use `preau budget undo` instead.";
@@ -69,7 +70,11 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let (kept, content) = (kept.display(), Content::of(&state).text());
         note(&format!("an earlier backup was kept as {kept}: {content}"));
     }
+    let known = KnownClusters::ask(&args.cluster, &cluster).await?;
     send(&cluster, &backup, args.replace).await?;
+    let pools = Vec::from_iter(state.pools().map(|it| it.name));
+    let pools = Vec::from_iter(pools.iter().map(|it| &**it));
+    known.remember_new(&pools, &known.lost(&pools).await);
     output.show(&content, |content| {
         format!("restored: {}{RECOVERS}", content.text())
     })

@@ -16,6 +16,8 @@ use super::leader::Leaders;
 const NODES: usize = 3;
 /// First port of the cluster that commands use by default.
 pub const FIRST_PORT: u16 = 4_501;
+/// Name of the clusters of `preau dev` and `preau bench`, which serve no real users.
+pub const DEMO_CLUSTER: &str = "preau-demo";
 /// How long a new cluster may take to elect a leader.
 const FORM_TIMEOUT: Duration = Duration::from_secs(20);
 /// File with the nodes' addresses, so that a cluster restarts on the same ports.
@@ -102,7 +104,7 @@ impl Home {
             });
             let request = v1::InitRequest {
                 members: members.collect(),
-                ..v1::InitRequest::default()
+                name: DEMO_CLUSTER.into(),
             };
             first.init(request).await?;
         }

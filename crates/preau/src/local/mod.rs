@@ -8,4 +8,7 @@ pub mod leader;
 mod processes;
 
 pub use accounts::{admins, console_admins};
-pub use home::{FIRST_PORT, Home, Ports};
+pub use home::{DEMO_CLUSTER, FIRST_PORT, Home, Ports};
+
+/// Comment in the audit trail on the changes that `preau run` makes.
+pub const RUN_COMMENT: &str = "preau run";

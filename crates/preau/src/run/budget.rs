@@ -16,6 +16,8 @@ use api::v1;
 use quota::limits::MAX_SLOTS;
 use quota::{LOST_CLUSTER, Layer, Place, PoolBudget, SessionRules, Setting};
 
+use crate::local::RUN_COMMENT;
+
 /// Limits of a new pool's sessions, as in `deploy/france.toml`.
 const SESSION: SessionRules = SessionRules {
     max_s: Some(7_200),
@@ -84,7 +86,7 @@ pub async fn load(
             _ => to.edits(known.map(|it| &it.budget), now_s()),
         })
     };
-    let cluster = cluster.with_comment("preau run")?;
+    let cluster = cluster.with_comment(RUN_COMMENT)?;
     cluster.edit_live(pool, decide).await?;
     Ok(in_force)
 }
@@ -121,7 +123,7 @@ pub async fn set_rate(
             .change(&Place::region(region), Layer::Budget);
         Ok(vec![set.with(Setting::NewUsersPerMinute, users).into()])
     };
-    let cluster = cluster.with_comment("preau run")?;
+    let cluster = cluster.with_comment(RUN_COMMENT)?;
     cluster.edit_live(pool, decide).await.map(drop)
 }
 
@@ -157,7 +159,7 @@ async fn free_lost_slots(cluster: &Cluster, pool: &str) -> Result<(), Failure> {
             request_id: request_id(),
             stopped: true,
         };
-        cluster.with_comment("preau run")?.ask(&request).await?;
+        cluster.with_comment(RUN_COMMENT)?.ask(&request).await?;
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ use api::v1;
 use quota::Budget;
 
 use crate::commands::apply::{Update, fitted};
+use crate::local::RUN_COMMENT;
 
 /// Reads a file, which must have the gate's region.
 pub fn read(path: &str, gate: &gate::Config) -> Result<Budget, Failure> {
@@ -28,7 +29,7 @@ pub async fn apply(
     mut file: Budget,
     gate: &gate::Config,
 ) -> Result<(), Failure> {
-    let cluster = cluster.with_comment("preau run")?;
+    let cluster = cluster.with_comment(RUN_COMMENT)?;
     let live = cluster.live("").await?;
     let (update, now) = (Update::default(), fitted(live.budget()));
     budget_file::respell(&mut file, &live.names())

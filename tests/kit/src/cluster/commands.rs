@@ -42,6 +42,7 @@ impl Cluster {
 
     fn call_with(&self, mut preau: Command, name: &str, args: &[&str], input: &str) -> Ran {
         preau.env("PREAU_NODES", self.addresses().join(","));
+        preau.env("XDG_STATE_HOME", self.operator_state());
         Ran::with_input(preau.args(args).args(self.tls_flags(name)), input)
     }
 
@@ -130,6 +131,11 @@ impl Cluster {
         let mut findings = report["findings"].as_array().unwrap().clone();
         findings.retain(|one| !is_of_machine(one["problem"].as_str().unwrap()));
         Ok(findings)
+    }
+
+    /// Directory in which this cluster's commands remember it, until a node's data is deleted.
+    pub fn operator_state(&self) -> std::path::PathBuf {
+        self.file("operator-state")
     }
 
     /// Directory of the certificates.

@@ -230,6 +230,8 @@ impl Cluster {
     pub fn delete_data(&self, id: u64) {
         assert!(self.nodes[&id].process.is_none(), "node {id} is running");
         std::fs::remove_dir_all(self.data(id)).unwrap();
+        // The next cluster must notice a loss by itself, as with an operator on another machine.
+        let _ = std::fs::remove_dir_all(self.operator_state());
     }
 
     /// Kills all nodes, deletes their data, and restores a backup on a new cluster.

@@ -2,6 +2,7 @@
 
 pub(super) mod overrides;
 mod preview;
+mod recovery;
 mod update;
 mod warnings;
 
@@ -9,6 +10,10 @@ use admin::failure::Failure;
 use admin::output::{Output, note};
 use admin::{budget_file, cluster};
 
+use crate::known_clusters::KnownClusters;
+use recovery::NewPools;
+
+pub use recovery::refusal as lost_pool_refusal;
 pub use update::{RECOVERS, Update, fitted};
 pub use warnings::warn_of_removal;
 
@@ -111,8 +116,8 @@ pub struct Args {
     /// Let --prune remove every pool if the file has none.
     #[arg(long, requires = "prune")]
     allow_empty: bool,
-    /// Say that this cluster replaces one whose data is lost, although no front-end can reach it yet to show that.
-    /// Front-ends keep their slots, and the others are free after a lease lifetime (`ttl_ms`).
+    /// Say that this cluster replaces one whose data is lost. Front-ends keep their slots, and the others are free after a
+    /// lease lifetime (`ttl_ms`). This is the default for a new pool that your account has seen in a cluster that doesn't answer.
     #[arg(long)]
     recover: bool,
     #[command(flatten)]
@@ -151,13 +156,20 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     budget_file::respell(&mut budget, &live.names())
         .iter()
         .for_each(|text| note(text));
+    let known = KnownClusters::ask(&args.cluster, &cluster).await?;
+    known.remember(&Vec::from_iter(live.pools.iter().map(|it| it.name())));
+    let new = NewPools::find((&budget, &live), &known, args.recover).await?;
     let update = Update {
         dry_run: args.dry_run,
         prune: args.prune,
-        recover: args.recover,
+        recovers: &new.recovering,
         ends_overrides: !args.keep_overrides,
         ends_bookings: args.prune && !args.keep_overrides,
         undone: &[],
     };
-    update.run(&cluster, &live, &budget, Some(output)).await
+    update.run(&cluster, &live, &budget, Some(output)).await?;
+    if !args.dry_run {
+        known.remember_new(&new.all, &new.lost);
+    }
+    Ok(())
 }

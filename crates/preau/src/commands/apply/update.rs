@@ -34,7 +34,8 @@ preau holder remove lost-cluster --stopped";
 pub struct Update<'a> {
     pub dry_run: bool,
     pub prune: bool,
-    pub recover: bool,
+    /// The new pools that begin with the slots of a lost cluster.
+    pub recovers: &'a [&'a str],
     pub ends_overrides: bool,
     /// Whether operators' bookings for classes go, if the budget lacks them.
     pub ends_bookings: bool,
@@ -166,7 +167,7 @@ impl Update<'_> {
                 (false, false) => "dry run, nothing was changed",
             };
             let over_capacity = over_capacity_text(&applied.over_capacity);
-            let recovers = match self.recover && applied.applied {
+            let recovers = match !self.recovers.is_empty() && applied.applied {
                 true => RECOVERS,
                 false => "",
             };
@@ -187,17 +188,8 @@ impl Update<'_> {
             let lowered = Edit::Pool(EditPool::new(&pool.name, PoolEdit::Lowered));
             edits.extend(plan::has_misfit(pool, now_s()).then_some(lowered));
         }
-        let new = to.pools.iter().filter(|it| from.pool(&it.name).is_none());
-        let new = Vec::from_iter(new.filter(|_| self.recover).map(|it| it.name.clone()));
-        if self.recover && new.is_empty() {
-            return Err(Failure::operation(
-                "--recover: the cluster has all pools of the file, expected a new cluster without them",
-            ));
-        }
-        edits.extend(
-            new.into_iter()
-                .map(|name| Change::RecoverPool { name }.into()),
-        );
+        let recover = |&name: &&str| Change::RecoverPool { name: name.into() }.into();
+        edits.extend(self.recovers.iter().map(recover));
         if edits.len() > MAX_EDITS {
             return Err(Failure::usage(format!(
                 "the file needs {} changes, expected at most {} at a time: apply it in parts",

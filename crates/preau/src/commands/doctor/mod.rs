@@ -2,12 +2,14 @@
 //!
 //! - `machine`: this machine's clock, and its node: settings, certificates, disk and open files
 //! - `nodes`: every node of the cluster, as this machine sees it
+//! - `predecessor`: the slots of a lost cluster that this account has used
 //! - `trial`: a user's whole way through the real proxy
 //! - `bundle`: the report for a colleague
 
 mod bundle;
 mod machine;
 mod nodes;
+mod predecessor;
 #[cfg(test)]
 mod tests;
 mod trial;
@@ -18,8 +20,8 @@ use admin::cluster;
 use admin::cluster::Identity;
 use admin::diagnosis::{Finding, Severity};
 use admin::failure::Failure;
-use admin::output::Output;
 use admin::output::limits::RegionLimits;
+use admin::output::{Output, private};
 use admin::toml_file;
 use axum::http::Uri;
 use serde::Serialize;
@@ -92,6 +94,9 @@ struct Report {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    if args.link {
+        private::stdout()?;
+    }
     let mut report = Report::default();
     let mut flags = args.cluster.clone();
     machine::check_clock(&mut report);
@@ -125,6 +130,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Some(cluster) => nodes::check(cluster, &mut report).await,
         None => None,
     };
+    if let Some((cluster, status)) = cluster.as_ref().zip(status.as_ref()) {
+        predecessor::check(&flags, cluster, status, &mut report).await;
+    }
     let mut link = None;
     if let Some((cluster, url)) = cluster.as_ref().zip(args.url.as_ref()) {
         link = trial::check(cluster, url, &mut report)
