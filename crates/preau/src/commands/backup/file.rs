@@ -2,11 +2,10 @@
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Write as _};
-use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 
 use admin::failure::Failure;
-use admin::output::{stdout, warn};
+use admin::output::{private, stdout, warn};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use quota::limits::MAX_BACKUP_BYTES;
@@ -14,6 +13,7 @@ use quota::{DecodeError, State};
 use text_file::{NewFile, Readers, dir_of};
 
 use super::succession;
+use crate::data_dirs;
 
 /// Ending of the name of a file that a new backup has not replaced.
 const KEPT: &str = ".%Y-%m-%dT%H-%M-%SZ";
@@ -46,12 +46,29 @@ pub fn print(bytes: &[u8]) -> Result<(), Failure> {
         return Err(Failure::usage("FILE: stdout given, but that is a terminal")
             .hint("Redirect it to a new file, or name a file."));
     }
-    // The shell has made the file, by its umask. Only its owner can change that.
-    let file = out.as_fd().try_clone_to_owned();
-    let _ = file.and_then(|it| text_file::make_private(&it.into()));
+    private::stdout()?;
     let written = out.write_all(bytes).and_then(|()| out.flush());
     // Unlike for a table, a reader that has gone is a failure.
-    written.map_err(|error| Failure::operation(format!("can't write to stdout: {error}")))
+    written.map_err(|error| Failure::operation(format!("can't write to stdout: {error}")))?;
+    // Afterwards, because the shell has already emptied a file that may have had the last backup.
+    let file = fs::canonicalize("/dev/stdout").ok();
+    file.map_or(Ok(()), |it| check_place(&it))
+}
+
+/// Refuses a file that would go with the data that it is to bring back.
+pub fn check_place(path: &Path) -> Result<(), Failure> {
+    let Some(dir) = data_dirs::around(dir_of(path)) else {
+        return Ok(());
+    };
+    Err(Failure::usage(format!(
+        "FILE: {} given, expected a file outside {}, because a backup would be lost with that \
+         server's data",
+        path.display(),
+        dir.display()
+    ))
+    .hint(
+        "Name a file elsewhere, such as /var/backups/preau/ent.backup, and copy it off the nodes.",
+    ))
 }
 
 /// Writes a backup to a file. Returns the new name of the earlier file, if that is kept.

@@ -13,6 +13,8 @@ use api::v1;
 use quota::State;
 use serde::Serialize;
 
+use crate::known_clusters::KnownClusters;
+
 pub use file::{kept_copies, read};
 pub use succession::continues;
 
@@ -27,6 +29,7 @@ const RESTORE_FIRST: &str = "If its nodes have lost their data, bring the last b
 ///
 /// Only admins can make a backup. The file lists all roles, so it is created readable only by you.
 /// A file that exists is replaced as a whole: after a crash it is either the old or the new one.
+/// The command refuses a file in a data directory, such as /var/lib/preau.
 ///
 /// A backup never costs the last good one. If the file is from another cluster, has a pool or
 /// region that this one lacks, or is no backup, it is kept as FILE.TIME. If the cluster has no
@@ -36,7 +39,7 @@ const RESTORE_FIRST: &str = "If its nodes have lost their data, bring the last b
 Examples:
   preau backup ent.backup
   preau backup /var/backups/preau-$(date +%F-%H)
-  (umask 077; preau backup - > ent-$(date +%F-%H%M).backup)
+  preau backup - > ent-$(date +%F-%H%M).backup
   preau backup ent.backup --inspect")]
 pub struct Args {
     /// File to write; - is stdout, or stdin with --inspect.
@@ -85,6 +88,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if args.inspect {
         return inspect(&args.file, output);
     }
+    if !file::is_stdout(&args.file) {
+        file::check_place(&args.file)?;
+    }
     let cluster = args.cluster.cluster()?;
     let answer = cluster.ask(&v1::BackupRequest {}).await?;
     let state = State::restore(&answer.backup);
@@ -94,6 +100,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         // A job that rotates its files must not count this one.
         let why = "the cluster has no pool, so there is nothing to back up";
         return Err(Failure::operation(why).hint(RESTORE_FIRST));
+    }
+    if let Ok(known) = KnownClusters::ask(&args.cluster, &cluster).await {
+        let pools = Vec::from_iter(state.pools().map(|it| it.name));
+        known.remember(&Vec::from_iter(pools.iter().map(|it| &**it)));
     }
     if file::is_stdout(&args.file) {
         file::print(&answer.backup)?;
