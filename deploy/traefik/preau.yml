@@ -80,8 +80,9 @@ http:
         # Without this, Traefik puts the gate's address into redirects.
         preserveLocationHeader: true
         # The gate renews a session's token every minute. This passes the new cookie to the browser. The second name is for
-        # portals without HTTPS. A logout deletes the last two.
-        addAuthCookiesToResponse: [__Host-preau-ent, preau-ent, __Host-preau-ent-pass, preau-ent-pass]
+        # portals without HTTPS. A logout deletes `-pass`, and `-sent` keeps a form from arriving twice.
+        addAuthCookiesToResponse:
+          [__Host-preau-ent, preau-ent, __Host-preau-ent-pass, preau-ent-pass, __Host-preau-ent-sent, preau-ent-sent]
         authResponseHeaders: [Set-Cookie] # for the router `with-seat`
         maxResponseBodySize: 262144
 

@@ -68,7 +68,7 @@ pub async fn look_until(user: &User, state: &str) {
     look_for(user, &format!("\"state\":\"{state}\"")).await;
 }
 
-async fn look_for(user: &User, text: &str) {
+pub async fn look_for(user: &User, text: &str) {
     eventually(text, || async {
         let answer = user.clone().get("/preau/turn?look=1", APP).await?;
         let is_so = shows(&answer, text);

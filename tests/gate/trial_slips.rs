@@ -17,6 +17,8 @@ use crate::user::{APP, User};
 
 const LOGOUT: &str = "[[rules]]\naction = 'logout'\nquery = '_task=logout'\n";
 const PAGE: &str = "<p>Bonjour<script src=\"/preau/session.js\"></script>";
+/// The gate makes room for its script only in the policies of headers.
+const POLICY: &str = "<meta http-equiv='Content-Security-Policy' content=\"connect-src 'none'\">";
 const CAS: &str = include_str!("../../deploy/rules/cas.toml");
 
 /// An application. It passes for a gate at `/preau/turn`, as a stranger's host could.
@@ -39,10 +41,9 @@ impl Mock {
         let router = Router::new().fallback(async move |request: Request| {
             *own.headers.lock().unwrap() += &format!("{:?}\n", request.headers());
             let target = own.target.lock().unwrap().clone();
-            let policy = [("content-security-policy", "script-src 'unsafe-inline'")];
             match request.uri().to_string().as_str() {
                 "/" if !target.is_empty() => Redirect::to(&target).into_response(),
-                "/strict" => (policy, Html(PAGE)).into_response(),
+                "/strict" => Html(format!("{POLICY}{PAGE}")).into_response(),
                 "/preau/turn" => r#"{"ask_in_s":1}"#.into_response(),
                 _ => Html(PAGE).into_response(),
             }

@@ -15,19 +15,17 @@ use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use tower::ServiceExt as _;
 
-use crate::admission::{Answer, Basis, Reply};
+use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
-use crate::page::Submission;
 use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
 use crate::request::{
-    Content, MAX_SHORT_BYTES, Outcome, Receipt, RequestKind, Target, host, is_from_balancer,
-    is_speculation, peer,
+    Content, MAX_SHORT_BYTES, RequestKind, Target, host, is_from_balancer, is_speculation, peer,
 };
 use crate::routes::{self, auth, browser};
 use crate::server::{Handler, discard_body};
 use crate::trials::TRIAL;
-use crate::waiting_room::{POLL_PATH, WaitingRoom, outcome_of};
+use crate::waiting_room::{POLL_PATH, WaitingRoom, WatchedForm};
 
 /// Everything that a gate serves at its `listen` address.
 pub struct Endpoints {
@@ -170,15 +168,8 @@ async fn pass_on(
     if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {
         user.set_token(token.clone());
     }
-    let mut cookie = room.cookie(&answer, &user);
-    let late_form = user.receipt.map(|it| {
-        Box::new((
-            it.number,
-            user.clone(),
-            wanted.path.clone(),
-            headers.clone(),
-        ))
-    });
+    let form = WatchedForm::new((&mut user, &wanted), &basis, headers);
+    let cookie = room.cookie(&answer, &user);
 
     let admitted = Admitted {
         room: Arc::clone(room),
@@ -187,19 +178,9 @@ async fn pass_on(
         basis,
     };
     let mut response = proxy.send(admitted, (parts, body), downstream).await;
-    if let Some((number, mut user, path, headers)) = late_form.map(|it| *it) {
-        let outcome = outcome_of(&response);
-        if outcome == Outcome::Unknown {
-            let has_no_place = Answer::Invitation(None);
-            return room.keep_form(
-                Submission::KeptInDoubt,
-                (&has_no_place, &user),
-                &path,
-                &headers,
-            );
-        }
-        user.receipt = Some(Receipt { number, outcome });
-        cookie = room.cookie(&answer, &user);
+    if let Some(form) = form {
+        response = form.answer(room, response);
+        make_private(response.headers_mut());
     }
     if let Some(cookie) = cookie {
         make_private(response.headers_mut());

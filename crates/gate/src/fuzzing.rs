@@ -2,6 +2,9 @@
 
 pub use crate::address::{TrustedProxies, truncated};
 pub use crate::config::{IdentityConfig, RateLimits};
+pub use crate::proxy::script::gzip::{Splice, prepend, read_opening};
+pub use crate::proxy::script::opening::Opening;
+pub use crate::proxy::script::policy::allow_script;
 pub use crate::rate_limits::{AddressLimiter, RateLimiter};
 pub use crate::region::{Message, Response};
 pub use crate::request::identity::{Identity, IdentityError, Person};

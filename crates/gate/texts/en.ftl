@@ -125,7 +125,7 @@ then-again = This page keeps trying by itself: there is no need to reload it.
 keep = You can close this page for a while: your place is kept for { $time }.
 
 kept = What you sent has not arrived yet, but it is not lost: this tab keeps it. Leave the tab open. It will be sent when it is your turn.
-kept-turn = It is being sent now. If your browser offers to send the data again, accept. Be patient: a reload could send it twice. Reload only if nothing has happened after a minute.
+kept-turn = It is being sent now. If your browser offers to send the data again, accept. Be patient, and reload only if nothing has happened after a minute.
 kept-for-user = What you sent has not arrived yet, but it is not lost: this tab keeps it. At your turn, a button will send it. If it has a password, close this tab before you leave the computer.
 kept-for-user-turn = It is your turn: press “Send now”. If your browser offers to send the data again, accept.
 kept-send = Send now
@@ -135,6 +135,8 @@ kept-without-script = Without JavaScript, this page can’t do that by itself. W
 kept-queue = Wait in a new tab
 kept-in-doubt = We don’t know whether what you sent was saved. It is not lost: this tab keeps it. Leave the tab open. At your turn, you can check, and send it again if need be.
 kept-in-doubt-turn = It is your turn. Check first whether what you sent was saved. If it is still missing after a minute, press “Send now”, and agree to send the data again.
+kept-answered = What you sent has already reached { $service }, and was not sent a second time. If { $service } has accepted it, you don’t need to send it again.
+kept-answered-turn = It is your turn. What you sent has already reached { $service }. Press “Send now” only if it was not saved.
 kept-check = Check in a new tab
 unconfirmed = We can’t see whether what you sent was saved. Unless { $service } has confirmed it, check at your turn.
 delivered = What you sent was passed on to { $service }. You don’t need to send it again.

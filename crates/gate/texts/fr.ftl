@@ -131,7 +131,7 @@ then-again = Cette page réessaie toute seule : inutile de la recharger.
 keep = Vous pouvez fermer cette page un moment : votre place est gardée pendant { $time }.
 
 kept = Votre envoi n’est pas encore arrivé, mais il n’est pas perdu : cet onglet le garde. Laissez-le ouvert. L’envoi partira quand ce sera votre tour.
-kept-turn = Votre envoi part maintenant. Si votre navigateur propose de renvoyer les données, acceptez. Patientez : recharger pourrait l’envoyer deux fois. Ne rechargez que si rien ne se passe pendant une minute.
+kept-turn = Votre envoi part maintenant. Si votre navigateur propose de renvoyer les données, acceptez. Patientez, et ne rechargez que si rien ne se passe pendant une minute.
 kept-for-user = Votre envoi n’est pas encore arrivé, mais il n’est pas perdu : cet onglet le garde. À votre tour, un bouton l’enverra. S’il contient un mot de passe, fermez cet onglet avant de quitter l’ordinateur.
 kept-for-user-turn = C’est votre tour : appuyez sur « Envoyer ». Si votre navigateur propose de renvoyer les données, acceptez.
 kept-send = Envoyer
@@ -141,6 +141,8 @@ kept-without-script = Sans JavaScript, cette page ne peut pas le faire seule. At
 kept-queue = Attendre dans un nouvel onglet
 kept-in-doubt = Nous ne savons pas si votre envoi a été enregistré. Il n’est pas perdu : cet onglet le garde. Laissez-le ouvert. À votre tour, vous pourrez vérifier, et le renvoyer si besoin.
 kept-in-doubt-turn = C’est votre tour. Vérifiez d’abord si votre envoi a été enregistré. S’il manque encore après une minute, appuyez sur « Envoyer », et acceptez de renvoyer les données.
+kept-answered = Votre envoi est déjà arrivé, et n’a pas été transmis une seconde fois. Si { $service } l’a accepté, inutile de le refaire.
+kept-answered-turn = C’est votre tour. Votre envoi est déjà arrivé. N’appuyez sur « Envoyer » que s’il n’a pas été enregistré.
 kept-check = Vérifier dans un nouvel onglet
 unconfirmed = Nous ne pouvons pas voir si votre envoi a été enregistré. Si { $service } ne l’a pas confirmé, vérifiez à votre tour.
 delivered = Votre envoi a été transmis. Inutile de le refaire.

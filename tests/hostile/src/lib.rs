@@ -20,6 +20,7 @@ mod gates;
 mod lessons;
 mod log;
 mod messages;
+mod pages;
 mod past_days;
 mod snapshot;
 mod tokens;
@@ -65,6 +66,7 @@ targets! {
     commands in commands, 60 changes: "Commands to the state machine, in any order.";
     front_end in front_end, 600 changes: "A front-end that gets arbitrary answers.";
     headers in gate, 600 changes: "Headers and redirect targets of requests to a gate.";
+    pages in pages, 600 changes: "A portal's page, plain or gzipped, and its policies.";
     gates in gates, 600 changes: "Messages between gates, as they are once their seal is open.";
     calls in gate, 600 changes: "Calls of the session API, as JSON.";
     identity in gate, 600 changes: "Identity tokens of a login service, and its published keys.";

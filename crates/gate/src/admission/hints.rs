@@ -26,8 +26,6 @@ pub enum Hint<'a> {
     Repeats { seat: &'a str },
     /// The last of the forms that the user with this token or name has sent to a path.
     Held { user: &'a str, path: &'a str },
-    /// The receipt of the last late form of the session with this id to a path.
-    Receipt { id: u64, path: &'a str },
     /// The last form with this ended seat has gone on to the portal.
     Delivered { seat: &'a str },
     /// A logout of the user with this id has reached the portal, without a session.

@@ -92,6 +92,8 @@ pub struct Admission {
     logouts: TokenMap,
     /// The token of each app, by the hash of its credential.
     by_credential: TokenMap,
+    /// The receipt of each session's last watched form to a path, and when the form passed.
+    receipts: TokenMap<(u64, Duration)>,
     unseen: UnseenPlaces,
     hints: Hints,
     devices: deciding::devices::Devices,
@@ -144,6 +146,7 @@ impl Admission {
             ended_seats: TokenMap::default(),
             logouts: TokenMap::default(),
             by_credential: TokenMap::default(),
+            receipts: TokenMap::default(),
             unseen: UnseenPlaces::default(),
             hints: Hints::default(),
             devices: deciding::devices::Devices::default(),

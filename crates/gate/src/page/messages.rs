@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::texts::Language;
 use super::{Page, StatusText};
-use crate::request::PortalRequest;
+use crate::request::{PortalRequest, Repeat};
 use crate::user_status::{State, UserStatus};
 
 /// The time that a last page has left shows from here on, in seconds. More would seem a promise.
@@ -22,7 +22,10 @@ pub enum Submission {
     /// script would make another site's form look like one of the portal's own.
     KeptFromElsewhere,
     /// The browser keeps it, and the portal may have it. The user checks, and has a button.
-    KeptInDoubt,
+    /// That shows the gate this receipt, which the browser has missed.
+    KeptInDoubt(Option<u64>),
+    /// The portal has answered it, and the user has reloaded that answer. They have a button.
+    KeptAfterAnswer,
     /// The portal has accepted it.
     Delivered,
     /// It has gone to the portal, whose answer the gate hasn't seen.
@@ -38,10 +41,12 @@ pub enum Submission {
 impl Submission {
     /// Returns how a tab keeps a form that is refused.
     pub(crate) fn kept(wanted: &PortalRequest) -> Self {
-        match wanted.is_same_origin {
-            true if wanted.is_work => Self::Kept,
-            true => Self::KeptForUser,
-            false => Self::KeptFromElsewhere,
+        match wanted.history.repeat {
+            _ if !wanted.is_same_origin => Self::KeptFromElsewhere,
+            Repeat::Yes => Self::KeptAfterAnswer,
+            Repeat::Maybe => Self::KeptInDoubt(None),
+            Repeat::No if wanted.is_work => Self::Kept,
+            Repeat::No => Self::KeptForUser,
         }
     }
 
@@ -49,7 +54,7 @@ impl Submission {
     pub(super) fn news(self) -> Option<&'static str> {
         match self {
             Self::Kept | Self::KeptForUser | Self::KeptFromElsewhere => None,
-            Self::KeptInDoubt | Self::LastPage => None,
+            Self::KeptInDoubt(_) | Self::KeptAfterAnswer | Self::LastPage => None,
             Self::Unconfirmed => Some("unconfirmed"),
             Self::Delivered => Some("delivered"),
             Self::RefusedLogout => Some("logout-refused"),
@@ -62,6 +67,8 @@ impl Submission {
 pub(super) struct KeptTexts {
     /// Value of the polls' parameter `join`.
     pub from: &'static str,
+    /// The receipt that the browser has missed, or 0.
+    pub missed: u64,
     pub waiting: String,
     pub turn: String,
     /// Label of the button that sends the form, unless the page does so by itself.
@@ -93,16 +100,25 @@ impl Page {
             Submission::Kept => ("here", "kept", "kept-turn"),
             Submission::KeptForUser => ("here", "kept-for-user", "kept-for-user-turn"),
             Submission::KeptFromElsewhere => ("elsewhere", "kept-elsewhere", "kept-elsewhere-turn"),
-            Submission::KeptInDoubt => ("here", "kept-in-doubt", "kept-in-doubt-turn"),
+            Submission::KeptInDoubt(_) => ("here", "kept-in-doubt", "kept-in-doubt-turn"),
+            Submission::KeptAfterAnswer => ("here", "kept-answered", "kept-answered-turn"),
             _ => return None,
         };
-        let is_in_doubt = submission == Submission::KeptInDoubt;
+        let may_be_there = matches!(
+            submission,
+            Submission::KeptInDoubt(_) | Submission::KeptAfterAnswer
+        );
+        let has_button = may_be_there || submission == Submission::KeptForUser;
         Some(KeptTexts {
             from,
+            missed: match submission {
+                Submission::KeptInDoubt(Some(receipt)) => receipt,
+                _ => 0,
+            },
             waiting: text(waiting),
             turn: text(turn),
-            send: (is_in_doubt || submission == Submission::KeptForUser).then(|| text("kept-send")),
-            check: is_in_doubt.then(|| text("kept-check")),
+            send: has_button.then(|| text("kept-send")),
+            check: may_be_there.then(|| text("kept-check")),
             without_script: text("kept-without-script"),
             queue_link: text("kept-queue"),
         })

@@ -152,6 +152,12 @@
     else location.replace(to.indexOf('#') < 0 ? to + location.hash : to);
   }
 
+  // The cookie has the gate watch the form, and shows that its user knows of an earlier attempt.
+  function resend() {
+    document.cookie = 'preau-kept=' + kept.getAttribute('data-missed') + ';SameSite=Lax;Max-Age=600';
+    location.reload();
+  }
+
   // Sends the kept form at most once, and never beside a reload by the user.
   function sendKept(turn) {
     show(turn);
@@ -166,11 +172,11 @@
         // A second tap would send it twice. But the user may also decline the browser's question.
         button.disabled = true;
         setTimeout(function () { button.disabled = false; }, 20000);
-        location.reload();
+        resend();
       }, false);
       document.title = text('kept');
     // Browsers treat a reload by script as a request of this site, with all its cookies.
-    } else if (kept.getAttribute('data-from') === 'here' && !leaving) location.reload();
+    } else if (kept.getAttribute('data-from') === 'here' && !leaving) resend();
     leaving = true;
     due = Infinity;
   }

@@ -5,6 +5,7 @@ mod browser_headers;
 mod content;
 mod cookies;
 mod credentials;
+mod form_history;
 mod health_checks;
 pub mod identity;
 mod numbered_cookies;
@@ -28,10 +29,12 @@ use front_end::queue::Step;
 
 pub use accounts::{LogoutSign, is_login_address};
 pub use browser_headers::{
-    accepted_languages, is_browser, is_cross_origin, is_office, is_speculation, opens_document,
+    accepted_languages, is_browser, is_cross_origin, is_office, is_page_asset, is_speculation,
+    opens_document,
 };
 pub use content::{Content, MAX_SHORT_BYTES};
 pub use cookies::{Cookies, Jar, Outcome, Receipt, across_sites, cookie_values, only_over_https};
+pub use form_history::{FormHistory, KEPT_COOKIE, Repeat};
 pub use health_checks::CheckSign;
 pub(crate) use numbered_cookies::{NumberedCookies, numbered_name};
 pub use numbered_cookies::{Owner, Owners};
@@ -43,7 +46,7 @@ pub use user::{Relay, User};
 
 use crate::address::{Origin, TrustedProxies, is_near};
 use crate::config::{Action, ClassRule, Config, Rule};
-use browser_headers::{FETCH_SITE, is_cross_site_form, is_page_asset, text};
+use browser_headers::{FETCH_SITE, is_cross_site_form, text};
 use credentials::Credentials;
 use identity::{IdentityError, LimitedIdentity};
 use sister_hosts::SisterHosts;
@@ -232,10 +235,9 @@ impl RequestReader {
                 && wanted.kind != RequestKind::Other
                 && !wanted.is_cross_site;
         if wanted.kind == RequestKind::Form {
-            wanted.receipt = self
-                .cookies
-                .receipt(headers, &user.jar, owner)
-                .map(|it| it.number);
+            let receipt = self.cookies.receipt(headers, &user.jar, owner);
+            (wanted.history, wanted.receipt) =
+                FormHistory::read((&wanted.path, target.content), receipt, headers);
         }
         user.drops_pass = logs_out && user.pass.is_some();
         user.class = self.class_at(target.host, &wanted.path);
@@ -340,9 +342,15 @@ pub fn host(headers: &HeaderMap) -> &str {
     text(headers, &HOST).unwrap_or_default()
 }
 
+/// Returns the host that the browser has opened. A proxy may have put its own into `Host`.
+pub fn public_host(headers: &HeaderMap) -> &str {
+    let named = text(headers, &X_FORWARDED_HOST).and_then(|it| it.split(',').next());
+    named.map_or_else(|| host(headers), str::trim)
+}
+
 /// Whether a browser has opened its own machine, which it trusts without HTTPS.
 fn is_own_machine(headers: &HeaderMap) -> bool {
-    let host = text(headers, &X_FORWARDED_HOST).unwrap_or_else(|| host(headers));
+    let host = public_host(headers);
     let name = host.split(':').next().unwrap_or_default();
     host.starts_with("[::1]")
         || name.rsplit('.').next() == Some("localhost")

@@ -14,7 +14,7 @@ use super::browser_headers::{
     is_navigation, is_same_origin, is_speculation, is_typed,
 };
 use super::content::{is_secret, is_submission};
-use super::{Content, LogoutSign, Robot, cookie_values, operation};
+use super::{Content, FormHistory, LogoutSign, Robot, cookie_values, operation};
 use crate::config::{Action, Rule};
 
 /// Longest path with query to which the gate sends a browser back, in bytes.
@@ -57,9 +57,12 @@ pub struct PortalRequest {
     /// Whether a computer's next user could begin with the request: a page that is opened by its
     /// address, or a form that may be a login.
     pub is_by_user: bool,
-    /// For a form: the receipt of the last late form whose answer the browser has got.
+    /// For a form: the newest receipt that the browser knows of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<u64>,
+    /// For a form: what the browser shows of earlier attempts to send it.
+    #[serde(default, skip_serializing_if = "FormHistory::is_empty")]
+    pub history: FormHistory,
     /// Whether the browser makes the request on speculation.
     #[serde(skip)]
     pub is_speculation: bool,
@@ -132,6 +135,7 @@ impl PortalRequest {
             sent: None,
             tabs: None,
             receipt: None,
+            history: FormHistory::default(),
             is_browser: is_browser(headers),
             robot: Robot::of(headers),
             is_by_user: opens_page && !is_cross_site && is_typed(headers),

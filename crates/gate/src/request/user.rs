@@ -54,7 +54,7 @@ pub struct User {
     /// Whether the answer deletes the pass, to which the browser's next user has no right.
     #[serde(skip)]
     pub drops_pass: bool,
-    /// The receipt that the answer brings, for a late form.
+    /// The receipt that the answer brings, for a form that the gate watches.
     #[serde(skip)]
     pub receipt: Option<Receipt>,
     /// Whether the answer may set a seat, but no ticket.

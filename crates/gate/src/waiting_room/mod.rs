@@ -17,10 +17,13 @@ use std::time::Instant;
 use arc_swap::{ArcSwap, ArcSwapOption};
 use axum::http::header::{COOKIE, HeaderMap};
 use axum::http::request;
+use client::tokens::unverified_id;
 
 use crate::access_log::AccessLog;
 use crate::address::truncated;
-use crate::admission::{Admission, Answer, Basis, Decision, Question, Reply, StatusCache};
+use crate::admission::{
+    Admission, Answer, Basis, Decision, Question, Reply, StatusCache, TokenChange,
+};
 use crate::config::{Action, Config};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::newcomers::Newcomers;
@@ -36,7 +39,7 @@ use crate::trials::Trials;
 use crate::user_status::State;
 use polled_paths::PolledPaths;
 
-pub use forms::outcome_of;
+pub use forms::WatchedForm;
 
 /// Path at which a waiting page asks for its turn.
 pub const POLL_PATH: &str = "/preau/turn";
@@ -205,6 +208,8 @@ impl WaitingRoom {
             self.note_decision(entry, user, wanted, &reply);
             return reply;
         }
+        let shown = user.tokens.first().filter(|_| user.shows_seat());
+        let shown = shown.and_then(|it| unverified_id(it));
         // Boxed, so that the requests of seated users don't carry its large state.
         let mut reply = Box::pin(self.ask(entry, user, wanted)).await;
         if reply.answer.is_in() {
@@ -214,6 +219,13 @@ impl WaitingRoom {
             }
             let outcome = Outcome::Unknown;
             user.receipt = reply.receipt.map(|number| Receipt { number, outcome });
+            // A proxy passes on only one cookie, and the next request can renew the seat.
+            if user.receipt.is_some()
+                && reply.answer.id_of(user) == shown
+                && let Answer::Status(_, change) = &mut reply.answer
+            {
+                *change = TokenChange::Keep;
+            }
         }
         self.note_decision(entry, user, wanted, &reply);
         if entry != EntryPoint::Proxy {

@@ -104,9 +104,10 @@ impl WaitingRoom {
             // No redirect: the browser keeps the form for as long as it shows the answer to it.
             (RequestKind::Form, answer) => {
                 // The browser gets no receipt, so a reload before its user's turn sends nothing.
-                let kept = reply
-                    .receipt
-                    .map_or(Submission::kept(wanted), |_| Submission::KeptInDoubt);
+                let kept = match reply.receipt {
+                    Some(_) => Submission::KeptInDoubt(reply.receipt),
+                    None => Submission::kept(wanted),
+                };
                 self.keep_form(kept, (answer, user), path, headers)
             }
         };

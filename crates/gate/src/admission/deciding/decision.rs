@@ -89,7 +89,8 @@ impl Admission {
         let is_plain = matches!(wanted.step, None | Some(Step::Page))
             && (wanted.action.is_none() && !wanted.is_speculation
                 || wanted.action == Some(Action::Background))
-            && user.credential.is_none();
+            && user.credential.is_none()
+            && !wanted.history.was_kept;
         let both = self.front_end.get().zip(user.tokens.first());
         let id = both.filter(|_| is_plain).and_then(|(front_end, seat)| {
             front_end.shared().pass_seated(SeatRequest {

@@ -9,7 +9,7 @@ use super::lending::Borrowed;
 use crate::admission::hints::Hint;
 use crate::admission::{Admission, redemption_id};
 use crate::config::Action;
-use crate::request::{PortalRequest, RequestKind, User};
+use crate::request::{PortalRequest, Repeat, RequestKind, User};
 
 /// Redirects by which a script's submission keeps waiting for a slot. Browsers follow 20.
 const MAX_REPEATS: u64 = 7;
@@ -24,7 +24,7 @@ impl Admission {
         deadline: Instant,
     ) -> Option<Borrowed> {
         let seat = &self.late_seat(user, wanted)?;
-        if self.missed_receipt(user, wanted).is_some() {
+        if wanted.history.repeat == Repeat::Yes || self.missed_receipt(user, wanted).is_some() {
             return None;
         }
         self.hints.take(Hint::Delivered { seat });

@@ -97,11 +97,12 @@ impl Found {
 }
 
 /// Whether any gate may let a request pass on a session. Near the limit, one gate has to see both a
-/// form and the page that answers it.
+/// form and the page that answers it. One gate also has to see all attempts to send a kept form.
 pub fn passes_anywhere(front_end: &FrontEnd, id: u64, wanted: &PortalRequest) -> bool {
-    wanted.kind == RequestKind::Other || is_far_from_limit(front_end.shared().phase(id))
+    wanted.kind == RequestKind::Other
+        || !wanted.history.was_kept && is_far_from_limit(front_end.shared().phase(id))
 }
 
-fn is_far_from_limit(phase: Option<Phase>) -> bool {
+pub(super) fn is_far_from_limit(phase: Option<Phase>) -> bool {
     matches!(phase, Some(Phase::Open | Phase::LoggingOut))
 }

@@ -41,6 +41,13 @@ impl Question {
         matches!(self, Self::Check(_) | Self::Arrive | Self::Rejoin { .. })
     }
 
+    fn request(&self) -> Option<&PortalRequest> {
+        match self {
+            Self::Decide { wanted, .. } | Self::Explain(wanted) => Some(wanted),
+            _ => None,
+        }
+    }
+
     /// Returns the action of the rule that applies to the request, if there is one.
     pub(crate) fn action(&self) -> Option<Action> {
         match self {
@@ -71,7 +78,7 @@ pub struct Reply {
     pub covered_s: u64,
     /// For a user with a key who isn't in: whether they have just been.
     pub was_just_in: Option<bool>,
-    /// The receipt for a late form: for this one if it passes, else for an earlier one like it.
+    /// The receipt for a watched form: for this one if it passes, else for an earlier one like it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<u64>,
 }
@@ -126,6 +133,8 @@ impl Admission {
         }
         let before = place(user);
         let is_new_key = user.tokens.is_empty() && self.token_by_key(user).is_none();
+        // The decision may replace the user's ended seat.
+        let sender = question.request().and_then(|it| self.sender(user, it));
         let mut reply = match question {
             Question::Decide { wanted, .. } => Reply::from(self.decide(user, wanted).await),
             // Boxed, so that other requests don't carry its large state.
@@ -151,10 +160,12 @@ impl Admission {
                 _ => {}
             }
         }
-        if let Question::Explain(wanted) | Question::Decide { wanted, .. } = question
-            && (matches!(reply.basis, Basis::Loan(_)) || !reply.answer.is_in())
-        {
-            reply.receipt = self.missed_receipt(user, wanted);
+        if let Some(wanted) = question.request() {
+            if matches!(reply.basis, Basis::Loan(_)) || !reply.answer.is_in() {
+                reply.receipt = self.missed_receipt(user, wanted);
+            } else if matches!(reply.basis, Basis::Session) {
+                self.pass_once((user, sender), (question, wanted), &mut reply);
+            }
         }
         if let Answer::Status(status, _) = &mut reply.answer
             && status.state.is_queued_here()

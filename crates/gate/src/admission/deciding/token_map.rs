@@ -12,25 +12,25 @@ const GENERATION: usize = 1 << 18;
 /// Longest time for which a generation takes new tokens.
 const GENERATION_LIFE: Duration = Duration::from_secs(2 * 3_600);
 
-/// A bounded map from keys to tokens.
+/// A bounded map from keys to tokens, or to other small values.
 #[derive(Debug, Default)]
-pub struct TokenMap(Mutex<Generations>, KeyedHash);
+pub struct TokenMap<V = String>(Mutex<Generations<V>>, KeyedHash);
 
 #[derive(Debug, Default)]
-struct Generations {
-    newer: HashMap<u128, String>,
-    older: HashMap<u128, String>,
+struct Generations<V> {
+    newer: HashMap<u128, V>,
+    older: HashMap<u128, V>,
     since: Option<Instant>,
 }
 
-impl TokenMap {
+impl<V: Clone> TokenMap<V> {
     /// Returns the token of a key.
-    pub fn get(&self, key: u128) -> Option<String> {
+    pub fn get(&self, key: u128) -> Option<V> {
         self.update(key, |token| token.clone())
     }
 
     /// Changes the token of a key. No other request sees the map meanwhile.
-    pub fn update<T>(&self, key: u128, change: impl FnOnce(&mut Option<String>) -> T) -> T {
+    pub fn update<T>(&self, key: u128, change: impl FnOnce(&mut Option<V>) -> T) -> T {
         let key = self.1.of(key);
         let map = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut token = map.newer.remove(&key).or_else(|| map.older.remove(&key));

@@ -12,16 +12,22 @@ pub fn blocks_session_script<'a>(
     url: &Uri,
 ) -> Option<&'static str> {
     let tags = || html.split('<').filter_map(|it| it.split('>').next());
-    let nonce = attribute(tags().find(|it| it.contains(SCRIPT))?, "nonce");
-    let nonce = nonce.map(|it| format!("'nonce-{it}'"));
+    let at = tags().position(|it| it.contains(SCRIPT))?;
+    let of_tag = |name| attribute(tags().nth(at)?, name);
+    let nonce = of_tag("nonce").map(|it| format!("'nonce-{it}'"));
+    let proofs = [nonce, of_tag("integrity").map(|it| format!("'{it}'"))];
     let is_policy = |it: &str| it.eq_ignore_ascii_case("content-security-policy");
-    let in_page = tags().filter(|it| attribute(it, "http-equiv").is_some_and(is_policy));
-    let in_page = in_page.filter_map(|it| attribute(it, "content"));
-    let mut policies = headers.flat_map(|it| it.split(',')).chain(in_page);
-    policies.find_map(|policy| {
+    // A policy in the page applies only to the scripts after it.
+    let in_page = tags().enumerate().filter_map(|(nth, tag)| {
+        attribute(tag, "http-equiv").filter(|it| is_policy(it))?;
+        Some((attribute(tag, "content")?, nth < at))
+    });
+    let in_headers = headers.flat_map(|it| it.split(',')).map(|it| (it, true));
+    in_headers.chain(in_page).find_map(|(policy, is_before)| {
         let has_file = |all: &[&str], path| all.iter().any(|it| allows(it, url, path));
-        let loads = sources(policy, &SCRIPT_DIRECTIVES).is_none_or(|all| {
-            nonce.as_deref().is_some_and(|it| all.contains(&it))
+        let scripts = sources(policy, &SCRIPT_DIRECTIVES).filter(|_| is_before);
+        let loads = scripts.is_none_or(|all| {
+            proofs.iter().flatten().any(|it| all.contains(&it.as_str()))
                 || !all.contains(&"'strict-dynamic'") && has_file(&all, SCRIPT)
         });
         let polls = sources(policy, &["connect-src", "default-src"])
@@ -115,6 +121,9 @@ mod tests {
     fn policy_may_be_in_the_page_and_matters_only_with_the_script() {
         let meta = "<meta http-equiv='Content-Security-Policy' content=\"script-src 'none'\">";
         assert_eq!(blocked_by("", &format!("{meta}{TAG}")), Some("script-src"));
+        assert_eq!(blocked_by("", &format!("{TAG}{meta}")), None);
         assert_eq!(blocked_by("default-src 'none'", meta), None);
+        let hashed = TAG.replace("nonce=\"a", "integrity=\"sha256-a");
+        assert_eq!(blocked_by("script-src 'sha256-a'", &hashed), None);
     }
 }
