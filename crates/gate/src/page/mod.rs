@@ -36,6 +36,8 @@ pub use messages::{Banner, Submission};
 pub use outage::Unanswered;
 pub use status_text::StatusText;
 
+/// Path of [`SESSION_JS`].
+pub const SESSION_JS_PATH: &str = "/preau/session.js";
 /// Script for the portal's own pages. It shows a message when the session ends soon or is over.
 pub static SESSION_JS: LazyLock<String> = LazyLock::new(|| {
     let parts = [include_str!("placement.js"), include_str!("session.js")].map(minified);

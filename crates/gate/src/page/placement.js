@@ -55,7 +55,7 @@ function keepClear(banner) {
   /** @type {() => boolean} Returns whether the banner has moved. */
   function attach() {
     /** @type {Element} */
-    var home = document.body;
+    var home = document.querySelector('body') || document.documentElement;
     var modal = 'dialog:modal';
     try {
       home = (document.activeElement || home).closest(modal) || document.querySelector(modal) || home;

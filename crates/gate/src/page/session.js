@@ -1,9 +1,12 @@
-// For the portal's own pages: counts typing as activity, and warns before the session ends.
+// For the portal's own pages: counts keys and the mouse as activity, and warns before the session ends.
 // Its classes begin with `preau-`.
 (function () {
   'use strict';
-  if (window.preauSession) return;
+  // An element with this id would be a property of the window too.
+  if (window.preauSession === true) return;
   window.preauSession = true;
+  // The page's `<base>` may lead a mere path to another host.
+  var origin = location.protocol + '//' + location.host;
   var banner = null;
   var shown = '';
   var closed = '';
@@ -18,6 +21,8 @@
   var timer;
   var isOut = false;
   var typed = false;
+  // Whether the user has done anything here that the gate has yet to hear of.
+  var isPresent = false;
   var askedAt = 0;
   var usedAt = 0;
   var warnedAt = 0;
@@ -81,7 +86,7 @@
         more.className = 'preau-more';
         // This page may have unsaved text.
         more.target = '_blank';
-        more.href = '/preau/session?&at=' + location.pathname + location.search;
+        more.href = origin + '/preau/session?&at=' + location.pathname + location.search;
         parts.push(more);
       }
       parts.push(button('preau-close', words.close, function () { close(state); }));
@@ -131,14 +136,22 @@
     usedAt = Date.now();
     try { localStorage.setItem('preau-used', usedAt); } catch (refused) { return; }
   }
+  // The page's own scripts may click too.
+  function pointed(event) {
+    if (event.isTrusted === false) return;
+    isPresent = true;
+    used();
+  }
+  function isPlaying() {
+    var media = [].slice.call(document.querySelectorAll('video, audio'));
+    return media.some(function (it) { return !it.paused && !it.loop; });
+  }
   // The user may watch a film, or type in another site's frame.
   function mayBeInUse() {
     var focus = document.activeElement;
-    var media = [].slice.call(document.querySelectorAll('video, audio'));
     var isElsewhere = focus && /^(IFRAME|EMBED|OBJECT)$/.test(focus.tagName) &&
       !focus.contentDocument && !document.hidden;
-    return isElsewhere || document.fullscreenElement ||
-      media.some(function (it) { return !it.paused && !it.loop; });
+    return isElsewhere || document.fullscreenElement || isPlaying();
   }
   function tellUse(request) {
     if (mayBeInUse()) used();
@@ -185,8 +198,9 @@
       // A script that sends a form raises only the second event.
       frame.document.addEventListener('submit', submitted, true);
       frame.document.addEventListener('formdata', submitted, true);
-      ['mousedown', 'mousemove', 'touchstart', 'wheel'].forEach(function (name) {
-        frame.document.addEventListener(name, used, { capture: true, passive: true });
+      // A screen reader only clicks, and a page that handles pointer events may get no others.
+      ['click', 'mousedown', 'mousemove', 'pointerdown', 'touchstart', 'wheel'].forEach(function (name) {
+        frame.document.addEventListener(name, pointed, { capture: true, passive: true });
       });
     } catch (foreign) { return; }
     for (var i = 0; i < frame.length; i += 1) listen(frame[i]);
@@ -194,7 +208,7 @@
 
   // One banner is enough for a page and its frames.
   function hasParent() {
-    try { return parent !== window && parent.preauSession; } catch (foreign) { return false; }
+    try { return parent !== window && parent.preauSession === true; } catch (foreign) { return false; }
   }
 
   function ask() {
@@ -203,11 +217,14 @@
     var request = new XMLHttpRequest();
     var lang = encodeURIComponent(document.documentElement.lang || '');
     var joins = typed && hasUser;
-    var how = joins ? 'join=1&' : typed || !askedAt ? '' : 'look=1&';
+    // Only typing asks for a new place, but any use keeps a session.
+    var isActive = typed || !askedAt || !isOut && (isPresent || isPlaying());
+    var how = joins ? 'join=1&' : isActive ? '' : 'look=1&';
     var from = wasOut ? 'out' : '1';
-    request.open('GET', '/preau/turn?' + how + 'banner=' + from + '&lang=' + lang, true);
+    request.open('GET', origin + '/preau/turn?' + how + 'banner=' + from + '&lang=' + lang, true);
     tellUse(request);
     typed = false;
+    isPresent = false;
     askedAt = Date.now();
     listen(window);
     request.timeout = 20000;
@@ -222,6 +239,7 @@
         if (isOut && typed && hasUser && !joins) ask();
         return;
       }
+      isPresent = isPresent || isActive;
       failures += 1;
       later(Math.min(300, 30 * failures) * (0.75 + Math.random() / 2));
     };

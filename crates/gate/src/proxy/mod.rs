@@ -12,7 +12,7 @@ mod hop_headers;
 mod login;
 mod pool;
 mod probe;
-mod script;
+pub mod script;
 #[cfg(test)]
 mod tests;
 mod tunnel;
@@ -44,6 +44,7 @@ use crate::server::{HangUp, ObservedBody};
 use crate::waiting_room::WaitingRoom;
 use activity::InProgress;
 use login::{Sender, asks_for_login};
+use script::Purpose;
 use upstream::{Answer, Failure};
 use upstream_timeout::UpstreamTimer;
 
@@ -115,7 +116,10 @@ impl Proxy {
         let is_call = kind == RequestKind::Other && admitted.wanted.is_submission;
         // The computer's next user may log in on the page that a logout shows.
         let is_of_user = !is_free || admitted.wanted.is_logout_page;
-        let gets_script = self.room.adds_script && is_of_user && script::prepare(&mut parts);
+        let purpose = match self.room.adds_script && is_of_user {
+            true => Purpose::prepare(&mut parts),
+            false => Purpose::Other,
+        };
         let (sent, is_login) = (admitted.wanted.sent, admitted.wanted.is_login);
         let turn = downstream.turn(&parts, kind).await;
         let upstream = self.upstream.load();
@@ -169,11 +173,7 @@ impl Proxy {
                     answer.extensions_mut().insert(HangUp::NeedsHttp1);
                 }
                 let answer = answer.map(|body| Body::new(ObservedBody::new(body, in_progress)));
-                if gets_script {
-                    script::add(answer)
-                } else {
-                    answer
-                }
+                purpose.finish(answer, &self.give_up).await
             }
             Ok(Answer::WebSocket(answer, tunnel)) => {
                 if let Some((close, guard)) = in_progress.into_tunnel() {

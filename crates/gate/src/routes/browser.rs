@@ -18,7 +18,7 @@ use super::link;
 use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
-use crate::page::{Banner, CodeForm, SESSION_JS, StatusText};
+use crate::page::{Banner, CodeForm, SESSION_JS, SESSION_JS_PATH, StatusText};
 use crate::request::{User, accepted_languages, host, is_cross_origin, is_office, is_speculation};
 use crate::responses::{
     ENTER_PATH, enter_queue, no_store, open_in_browser, refuse_speculation, repeat_request,
@@ -59,7 +59,7 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
             },
         ))
         .route("/preau/return/{*link}", get(link::back_to_portal))
-        .route("/preau/session.js", get(session_js))
+        .route(SESSION_JS_PATH, get(session_js))
 }
 
 /// Returns a request's user, in the class of the path that they want unless a portal has named them.
