@@ -167,6 +167,9 @@
     if (send) {
       // The form may hold a password, and its user may have left the computer.
       send.hidden = false;
+      // Near a limit, these say to save now, but the portal may have the form already.
+      say('what', '');
+      say('left', '');
       var button = send.querySelector('button');
       button.addEventListener('click', function () {
         // A second tap would send it twice. But the user may also decline the browser's question.
