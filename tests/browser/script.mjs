@@ -163,7 +163,7 @@ const CASES = {
 
   // The idle limit is 6 s.
   async mouse() {
-    await Promise.all([tab.waitForResponse('**/preau/turn?**'), tab.goto(`${PLAIN}/editor`)]);
+    await Promise.all([tab.waitForResponse('**/preau/turn?**'), tab.goto(`${PLAIN}/editor/gzip`)]);
     const next = await rival(SECURE);
     for (let second = 0; second < 14; second += 1) {
       await (second < 7 ? tab.mouse.click(300, 300) : tab.mouse.wheel(0, 10));

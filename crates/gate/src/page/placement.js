@@ -76,7 +76,7 @@ function keepClear(banner) {
   function place(isNew) {
     isNew = attach() || isNew;
     var now = banner.getBoundingClientRect();
-    var view = box(0, 0, { width: window.innerWidth, height: window.innerHeight });
+    var view = box(0, 0, { width: innerWidth, height: innerHeight });
     var all = controls(document, view, []);
     var fits = isNew || now.right <= view.right && now.bottom <= view.bottom;
     looks = isNew || fits && harm(now, all) < 1 ? 0 : looks + 1;

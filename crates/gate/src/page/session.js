@@ -5,9 +5,7 @@
   // An element with this id would be a property of the window too.
   if (window.preauSession === true) return;
   window.preauSession = true;
-  // The page's `<base>` may lead a mere path to another host.
-  var origin = location.protocol + '//' + location.host;
-  var banner = null;
+  var banner;
   var shown = '';
   var closed = '';
   var place;
@@ -79,18 +77,19 @@
       var left = make('span', 'display:block;margin-bottom:4px');
       left.className = 'preau-left';
       left.setAttribute('aria-live', 'off');
-      var parts = [title, left];
-      if (words.stay) parts.push(button('preau-stay', words.stay, stay));
+      var add = banner.appendChild.bind(banner);
+      add(title);
+      add(left);
+      if (words.stay) add(button('preau-stay', words.stay, stay));
       if (words.more) {
         var more = make('a', 'display:inline-block;padding:10px 8px;color:#a9c3ff', words.more);
         more.className = 'preau-more';
         // This page may have unsaved text.
         more.target = '_blank';
-        more.href = origin + '/preau/session?&at=' + location.pathname + location.search;
-        parts.push(more);
+        more.href = location.origin + '/preau/session?&at=' + location.pathname + location.search;
+        add(more);
       }
-      parts.push(button('preau-close', words.close, function () { close(state); }));
-      parts.forEach(function (part) { banner.appendChild(part); });
+      add(button('preau-close', words.close, function () { close(state); }));
     }
     // A login page has no work to save, and no one to log out.
     var secret = document.querySelector('[type=password]');
@@ -134,17 +133,18 @@
     warnedAt = 0;
     if (Math.abs(Date.now() - usedAt) < 1000) return;
     usedAt = Date.now();
-    try { localStorage.setItem('preau-used', usedAt); } catch (refused) { return; }
+    try { localStorage.setItem('preau-used', usedAt); } catch (none) { return; }
   }
   // The page's own scripts may click too.
   function pointed(event) {
-    if (event.isTrusted === false) return;
+    if (!event.isTrusted) return;
     isPresent = true;
     used();
   }
   function isPlaying() {
-    var media = [].slice.call(document.querySelectorAll('video, audio'));
-    return media.some(function (it) { return !it.paused && !it.loop; });
+    return [].some.call(document.querySelectorAll('video, audio'), function (it) {
+      return !it.paused && !it.loop;
+    });
   }
   // The user may watch a film, or type in another site's frame.
   function mayBeInUse() {
@@ -155,8 +155,8 @@
   }
   function tellUse(request) {
     if (mayBeInUse()) used();
-    var last = 0;
-    try { last = Number(localStorage.getItem('preau-used')); } catch (refused) { return; }
+    var last;
+    try { last = Number(localStorage.getItem('preau-used')); } catch (none) { return; }
     if (last < usedAt) return;
     request.setRequestHeader('Preau-Unused', Math.floor((Date.now() - last) / 1000));
     if (warnedAt && Date.now() - warnedAt >= 20000) request.setRequestHeader('Preau-Warned', '1');
@@ -178,9 +178,10 @@
   // Tells the gate that a form is a login, which must not wait in this tab, or that it is work,
   // which the tab may send by itself.
   function submitted(event) {
-    var fields = [].slice.call(event.target.elements || []);
     function has(type, text) {
-      return fields.some(function (it) { return it.type === type && text.test(it.value); });
+      return [].some.call(event.target.elements || [], function (it) {
+        return it.type === type && text.test(it.value);
+      });
     }
     function mark(name, is) {
       document.cookie = 'preau-' + name + '=1;Path=/;SameSite=Lax;Max-Age=' + (is ? 5 : 0);
@@ -192,16 +193,17 @@
   }
   // Editors such as TinyMCE keep their text in a frame. Frames of other sites throw.
   function listen(frame) {
-    try {
-      frame.document.addEventListener('keydown', active, true);
-      frame.document.addEventListener('input', active, true);
-      // A script that sends a form raises only the second event.
-      frame.document.addEventListener('submit', submitted, true);
-      frame.document.addEventListener('formdata', submitted, true);
-      // A screen reader only clicks, and a page that handles pointer events may get no others.
-      ['click', 'mousedown', 'mousemove', 'pointerdown', 'touchstart', 'wheel'].forEach(function (name) {
-        frame.document.addEventListener(name, pointed, { capture: true, passive: true });
+    function on(names, action) {
+      names.split(' ').forEach(function (name) {
+        frame.document.addEventListener(name, action, { capture: true, passive: true });
       });
+    }
+    try {
+      on('keydown input', active);
+      // A script that sends a form raises only the second event.
+      on('submit formdata', submitted);
+      // A screen reader only clicks.
+      on('click mousemove pointerdown touchstart wheel', pointed);
     } catch (foreign) { return; }
     for (var i = 0; i < frame.length; i += 1) listen(frame[i]);
   }
@@ -215,23 +217,22 @@
     if (asking || hasParent()) return;
     asking = true;
     var request = new XMLHttpRequest();
-    var lang = encodeURIComponent(document.documentElement.lang || '');
+    var lang = encodeURIComponent(document.documentElement.lang);
+    var query = 'banner=' + (wasOut ? 'out' : 1) + '&lang=' + lang;
     var joins = typed && hasUser;
     // Only typing asks for a new place, but any use keeps a session.
     var isActive = typed || !askedAt || !isOut && (isPresent || isPlaying());
     var how = joins ? 'join=1&' : isActive ? '' : 'look=1&';
-    var from = wasOut ? 'out' : '1';
-    request.open('GET', origin + '/preau/turn?' + how + 'banner=' + from + '&lang=' + lang, true);
+    // The page's `<base>` may lead a mere path to another host.
+    request.open('GET', location.origin + '/preau/turn?' + how + query);
     tellUse(request);
-    typed = false;
-    isPresent = false;
+    typed = isPresent = false;
     askedAt = Date.now();
     listen(window);
     request.timeout = 20000;
-    request.onreadystatechange = function () {
-      if (request.readyState !== 4) return;
+    request.onloadend = function () {
       asking = false;
-      var turn = null;
+      var turn;
       try { turn = JSON.parse(request.responseText); } catch (none) { turn = null; }
       if (turn && turn.state) {
         answered(turn);
@@ -248,12 +249,12 @@
 
   document.addEventListener('visibilitychange', function () {
     if (!document.hidden && due && Date.now() >= due) ask();
-  }, false);
-  window.addEventListener('resize', function () { if (banner) place(true); }, false);
-  window.addEventListener('blur', function () { listen(window); }, false);
+  });
+  addEventListener('resize', function () { if (banner) place(true); });
+  addEventListener('blur', function () { listen(window); });
   listen(window);
   // A user who opens a page is there. The first poll turns a borrowed slot into their session.
   function begin() { used(); later(1 + Math.random() * 2); }
-  if (document.prerendering) document.addEventListener('prerenderingchange', begin, false);
+  if (document.prerendering) document.addEventListener('prerenderingchange', begin);
   else begin();
 }());
