@@ -1,7 +1,7 @@
 //! Headers that tell the portal where a request comes from. They say what the gate sees and what trusted proxies have
 //! said before. The gate removes what anyone else writes there, whichever spelling they use.
 
-use axum::http::header::{CONNECTION, FORWARDED, HOST, HeaderMap, HeaderName, HeaderValue};
+use axum::http::header::{CONNECTION, Entry, FORWARDED, HOST, HeaderMap, HeaderName, HeaderValue};
 use axum::http::request::Parts;
 
 use super::hop_headers::entries;
@@ -29,11 +29,16 @@ impl ForwardedHeaders {
         let is_forged = |name: &str| !is_trusted || name.contains('_');
         remove(headers, |name| is_forwarded(name) && is_forged(name));
         keep_from_connection(headers);
+        remove_unknown(headers);
         let host = headers.get(HOST).cloned().or(authority);
         if let Some(peer) = peer {
             // Each `format!` would cost a page as much as several look-ups of a header.
             let address = peer.to_string();
-            append(headers, X_FORWARDED_FOR, address.clone());
+            // A proxy on this machine and the gate count as one hop. A portal that reads the last
+            // entry would otherwise take every user for its own machine, which it may trust.
+            if !(peer.is_loopback() && headers.contains_key(X_FORWARDED_FOR)) {
+                append(headers, X_FORWARDED_FOR, address.clone());
+            }
             let node = match peer.is_ipv6() {
                 true => ["for=\"[", &address, "]\""],
                 false => ["for=", &address, ""],
@@ -87,6 +92,18 @@ fn keep_from_connection(headers: &mut HeaderMap) {
     }
 }
 
+/// Removes the entry by which a proxy tells the gate that its client is another proxy. A portal
+/// that reads the first entry expects an address.
+fn remove_unknown(headers: &mut HeaderMap) {
+    let Entry::Occupied(mut list) = headers.entry(X_FORWARDED_FOR) else {
+        return;
+    };
+    let rest = list.get().as_bytes().strip_prefix(b"unknown, ");
+    if let Some(rest) = rest.and_then(|it| HeaderValue::from_bytes(it).ok()) {
+        *list.get_mut() = rest;
+    }
+}
+
 /// Appends an entry to a list, and joins the list if it is spread over several headers.
 fn append(headers: &mut HeaderMap, name: HeaderName, entry: String) {
     let mut list = entry;
@@ -123,7 +140,8 @@ mod tests {
         let (mut parts, _) = request.body(Body::empty()).unwrap().into_parts();
         let peer: SocketAddr = peer.parse().unwrap();
         parts.extensions.insert(ConnectInfo(peer));
-        let trusted_proxies = TrustedProxies::new(vec!["10.0.0.0/8".parse().unwrap()]);
+        let trusted_proxies = ["10.0.0.0/8", "127.0.0.1/32"].map(|it| it.parse().unwrap());
+        let trusted_proxies = TrustedProxies::new(trusted_proxies.into());
         ForwardedHeaders {
             trusted_proxies,
             scheme,
@@ -188,6 +206,20 @@ mod tests {
         assert_eq!(forwarded("192.0.2.7:4711", "https", &named), wanted);
         let others = forwarded("192.0.2.7:4711", "https", &[("Connection", "keep-alive")]);
         assert_eq!(others[0], "connection: keep-alive");
+    }
+
+    #[test]
+    fn proxy_on_the_gates_machine_names_only_its_client() {
+        for (peer, sent, wanted) in [
+            ("127.0.0.1:4711", "192.0.2.7", "192.0.2.7"),
+            ("127.0.0.1:4711", "unknown, 192.0.2.7", "192.0.2.7"),
+            ("10.1.2.3:4711", "unknown, 192.0.2.7", "192.0.2.7, 10.1.2.3"),
+            ("127.0.0.9:4711", "192.0.2.7", "127.0.0.9"),
+        ] {
+            let lines = forwarded(peer, "http", &[("X-Forwarded-For", sent)]);
+            let wanted = format!("x-forwarded-for: {wanted}");
+            assert!(lines.contains(&wanted), "{peer}: {lines:?}");
+        }
     }
 
     #[test]
