@@ -5,7 +5,7 @@
 # packages and servers; their linters; stubs for Java and Go; a machine for the Debian package;
 # faults of disks and networks.
 PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
-    dokuwiki php-cli
+    dokuwiki php-cli php-cgi
     simplesamlphp php-xml php-mbstring openssl
     lemonldap-ng-fastcgi-server
     lib{lemonldap-ng-portal,plack,io-string,xml-simple,gd-securityimage,image-magick}-perl

@@ -6,14 +6,18 @@ entryPoints:
     http:
       # The portal gets the path as the client sent it.
       sanitizePath: false
+      middlewares: [only-gates@file]
     transport:
       respondingTimeouts:
         readTimeout: 0s # uploads may take long
-  # ForwardAuth takes one address. Through this one it reaches all gates.
-  gates:
+  # If the portal has routers of its own, move them here, and make this the gate's `upstream`.
+  behind-gate:
     address: 127.0.0.1:8089
     forwardedHeaders:
       trustedIPs: [127.0.0.1]
+    transport:
+      respondingTimeouts:
+        readTimeout: 0s
 
 providers:
   file:

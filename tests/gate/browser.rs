@@ -227,9 +227,9 @@ async fn late_form_arrives_once_and_the_pages_say_what_has_become_of_it() {
     tokio::join!(run("proxy"), run("nginx"));
 }
 
-/// Starts nginx before the site, and returns its address. `None` on a machine without nginx.
+/// Starts an nginx that asks the site's gates, and returns its address. `None` without nginx.
 pub async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
-    let running = Proxy::Nginx
+    let running = Proxy::NginxAuth
         .start(&Proxy::Nginx.find_or_skip().await?, site)
         .await;
     let address = format!("http://127.0.0.1:{}", running.port);

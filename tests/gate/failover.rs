@@ -1,6 +1,6 @@
 //! A region gets over the loss of gates without an operator.
 //!
-//! The gates stand behind HAProxy, with the shipped lease and settings, and the portal is full.
+//! HAProxy only asks the gates, so that WebSockets outlast them. They have the shipped lease and settings, and the portal is full.
 //! `--no-capture` prints what the portal has counted for each fault.
 
 use std::time::{Duration, Instant};
@@ -229,7 +229,7 @@ impl Region {
         );
         let mut site = Site::prepare(cluster, pool, &lines, SLOTS, gates).await;
         site.start_gates_behind(&proxies).await;
-        let balancer = Proxy::Haproxy.start(&haproxy, &site).await;
+        let balancer = Proxy::HaproxyAuth.start(&haproxy, &site).await;
         let mut users = Turnover::start(&site, balancer.port, USERS);
         sleep(WINDOW * 2 + EVERY * 2).await;
         assert_eq!(users.take_harm(), (vec![], vec![]));

@@ -44,6 +44,7 @@ mod portal;
 mod proxies;
 mod proxy_process;
 mod rate;
+mod real_site;
 mod records;
 mod repeated_forms;
 mod replaced_gate;

@@ -13,7 +13,7 @@ use testkit::{Cluster, free_port};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
-use crate::proxy_process::{Proxy, ProxyProcess, deploy, on_path};
+use crate::proxy_process::{Proxy, ProxyProcess, on_path};
 use crate::site::{Site, run};
 use crate::trial::trial;
 use crate::user::{BROWSER, User};
@@ -110,11 +110,12 @@ limits.rates.ticket_burst = 1
 "##;
 
 /// Each line of nginx's file is left out, and has each of these words replaced.
-const WORDS: [(&str, &str); 11] = [
+const WORDS: [(&str, &str); 12] = [
     ("$scheme", "https"),
     ("$request_uri", "$uri"),
     ("$request_method", "GET"),
     ("Host $portal_host", "Host $proxy_host"),
+    ("Host $preau_host", "Host $proxy_host"),
     ("$upstream_http_set_cookie", "$http_cookie"),
     ("read_timeout 5s", "read_timeout 1s"),
     ("http://preau_gate", "http://portal"),
@@ -150,13 +151,24 @@ fn each_setting_has_a_mistake() {
 #[test]
 #[ignore = "long: starts a site for each mistake"]
 fn wrong_setting_that_harms_users_shows_on_the_empty_portal() {
-    check_all(SETTINGS.trim().lines().map(Mistake::Setting).collect(), 10);
+    let all = SETTINGS.trim().lines().map(Mistake::Setting).collect();
+    check_all(Proxy::Nginx, all, 10);
 }
 
 #[test]
 #[ignore = "long: starts a site for each mistake"]
 fn wrong_line_of_nginx_that_harms_users_shows_on_the_empty_portal() {
-    let file = std::fs::read_to_string(deploy().join("nginx/preau.conf")).unwrap();
+    check_all(Proxy::Nginx, wrong_lines(Proxy::Nginx), 4);
+}
+
+#[test]
+#[ignore = "long: starts a site for each mistake"]
+fn wrong_line_of_an_nginx_that_asks_shows_on_the_empty_portal() {
+    check_all(Proxy::NginxAuth, wrong_lines(Proxy::NginxAuth), 15);
+}
+
+fn wrong_lines(proxy: Proxy) -> Vec<Mistake> {
+    let file = std::fs::read_to_string(proxy.source("nginx/preau.conf")).unwrap();
     let mut all = Vec::new();
     for (nth, line) in file.lines().enumerate() {
         let line = line.split('#').next().unwrap().trim();
@@ -168,19 +180,19 @@ fn wrong_line_of_nginx_that_harms_users_shows_on_the_empty_portal() {
         let changes = words.map(Some).chain(line.ends_with(';').then_some(None));
         all.extend(changes.map(|it| Mistake::Line(nth, line.into(), it)));
     }
-    check_all(all, 15);
+    all
 }
 
-fn check_all(mistakes: Vec<Mistake>, least_harmful: usize) {
+fn check_all(kind: Proxy, mistakes: Vec<Mistake>, least_harmful: usize) {
     let Some(nginx) = needs::or_skip(on_path("curl").and(on_path("nginx"))) else {
         return;
     };
     let harm = |mistake: &Mistake| {
         Runtime::new().unwrap().block_on(async {
-            let (site, proxy) = start(&nginx, mistake).await?;
+            let (site, proxy) = start(kind, &nginx, mistake).await?;
             let harm = fill_portal(&site, proxy.port).await.err()?;
             drop((proxy, site));
-            let (site, proxy) = start(&nginx, mistake).await?;
+            let (site, proxy) = start(kind, &nginx, mistake).await?;
             let found = trial(&site, proxy.port, PAGE).err();
             println!("{mistake:?}\n  users: {harm}\n  operator: {found:?}");
             Some(found.is_none().then(|| format!("{mistake:?}: {harm}")))
@@ -205,12 +217,14 @@ fn check_all(mistakes: Vec<Mistake>, least_harmful: usize) {
 }
 
 /// Starts a portal with one slot. Returns `None` if a check of the files names the mistake.
-async fn start(nginx: &Path, mistake: &Mistake) -> Option<(Site, ProxyProcess)> {
+async fn start(kind: Proxy, nginx: &Path, mistake: &Mistake) -> Option<(Site, ProxyProcess)> {
     let pool = "[[pool.class]]\nname = 'teachers'";
     let mut site = Site::prepare(Cluster::start(1).await, pool, "", 1, 1).await;
     site.reconfigure(0, |file| {
         let mut all: toml::Table = file.parse().unwrap();
-        all.remove("upstream");
+        if kind.asks() {
+            all.remove("upstream");
+        }
         if let Mistake::Setting(line) = mistake {
             let nowhere = format!("127.0.0.1:{}", free_port());
             merge(&mut all, line.replace("NOWHERE", &nowhere).parse().unwrap());
@@ -231,7 +245,7 @@ async fn start(nginx: &Path, mistake: &Mistake) -> Option<(Site, ProxyProcess)> 
             _ => sleep(Duration::from_millis(100)).await,
         }
     }
-    let proxy = Proxy::start_nginx_with(nginx, &site, |file| {
+    let proxy = kind.start_nginx_with(nginx, &site, |file| {
         let lines = file.lines().enumerate().map(|(at, line)| match mistake {
             Mistake::Line(nth, _, Some((from, to))) if at == *nth => line.replace(from, to),
             Mistake::Line(nth, text, None) if at == *nth && !text.is_empty() => String::new(),

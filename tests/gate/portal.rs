@@ -113,7 +113,7 @@ impl Portal {
             .route("/headers", get(headers))
             .route(UNGATED, get(headers).post(upload))
             .route("/download", get(download))
-            .route("/never", get(pending::<()>))
+            .route("/never", any(pending::<()>))
             .route(
                 "/events",
                 get(async || Body::from_stream(stream::pending::<Part>())),

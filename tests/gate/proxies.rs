@@ -1,4 +1,4 @@
-//! Each proxy in `deploy`, before a portal and a gate, with a crowd of users.
+//! Each proxy, before a portal and a gate, with a crowd of users.
 
 use std::time::Duration;
 
@@ -58,6 +58,14 @@ async fn apache_lets_only_admitted_users_through() {
     check_proxy(Proxy::Apache, 300, 50).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: hundreds of users"]
+async fn each_proxy_that_asks_lets_only_admitted_users_through() {
+    for proxy in Proxy::ASKING {
+        check_proxy(proxy, 300, 50).await;
+    }
+}
+
 async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
     let Some(binary) = proxy.find_or_skip().await else {
         return;
@@ -106,8 +114,8 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
     })
     .await;
     let page = wait_in_queue(&site, port).await;
-    if proxy == Proxy::Apache {
-        // Behind Apache, the gate is the portal's proxy. Shared caches must not store an answer with a seat.
+    if !proxy.asks() {
+        // Shared caches must not store an answer with a seat.
         assert_eq!(page.header("cache-control"), "max-age=60, private");
     }
     let tally = crowd.finish().await;
@@ -185,12 +193,12 @@ async fn check_no_cache_stores_a_seat(proxy: Proxy, port: u16) {
     );
     // Envoy can only add a directive. With both, `private` counts (RFC 9111, section 3).
     assert!(
-        lines.contains("private") && (!lines.contains("public") || proxy == Proxy::Envoy),
+        lines.contains("private") && (!lines.contains("public") || proxy == Proxy::EnvoyAuthz),
         "{lines}"
     );
     for name in ["cdn-cache-control", "surrogate-control", "x-accel-expires"] {
         assert!(
-            !page.header(name).contains("77") || proxy == Proxy::Envoy,
+            !page.header(name).contains("77") || proxy == Proxy::EnvoyAuthz,
             "{name}"
         );
     }

@@ -1,4 +1,5 @@
-//! Real proxies as child processes, with the configurations in `deploy`.
+//! Real proxies as child processes. Those of `deploy` pass every request through the gate. Those of
+//! the folder `asking` are the files of release 0.7.0, which only ask the gate.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -20,13 +21,17 @@ pub enum Proxy {
     Envoy,
     Traefik,
     Apache,
+    NginxAuth,
+    HaproxyAuth,
+    CaddyForward,
+    EnvoyAuthz,
 }
 
 /// A running proxy before a site.
 pub struct ProxyProcess {
     pub port: u16,
-    /// Port for HTTPS, after [`Proxy::start_nginx_with_tls`].
-    pub tls_port: Option<u16>,
+    /// Port for HTTPS after [`Proxy::start_nginx_with_tls`], or of Traefik's inner entry point.
+    pub second_port: u16,
     _process: Process,
 }
 
@@ -48,7 +53,7 @@ impl ProxyProcess {
         command.args(["-db", "-f"]).arg(file);
         let this = Self {
             port,
-            tls_port: None,
+            second_port: 0,
             _process: Process::start(&mut command, &log).unwrap(),
         };
         eventually("HAProxy", || async {
@@ -60,7 +65,7 @@ impl ProxyProcess {
 }
 
 impl Proxy {
-    pub const ALL: [Self; 6] = [
+    pub const SHIPPED: [Self; 6] = [
         Self::Nginx,
         Self::Haproxy,
         Self::Caddy,
@@ -68,15 +73,39 @@ impl Proxy {
         Self::Traefik,
         Self::Apache,
     ];
+    pub const ASKING: [Self; 4] = [
+        Self::NginxAuth,
+        Self::HaproxyAuth,
+        Self::CaddyForward,
+        Self::EnvoyAuthz,
+    ];
+
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::SHIPPED.into_iter().chain(Self::ASKING)
+    }
+
+    pub fn asks(self) -> bool {
+        Self::ASKING.contains(&self)
+    }
+
+    /// Returns the path of one of this proxy's files, by its path in `deploy`.
+    pub fn source(self, file: &str) -> PathBuf {
+        let name = Path::new(file).file_name().unwrap();
+        let asking = repository().join("tests/gate/asking").join(name);
+        match self.asks() && asking.exists() {
+            true => asking,
+            false => deploy().join(file),
+        }
+    }
 
     async fn find(self) -> Result<PathBuf, String> {
         tokio::task::spawn_blocking(move || match self {
-            Self::Nginx => on_path("nginx"),
-            Self::Haproxy => on_path("haproxy"),
-            Self::Caddy => on_path("caddy"),
+            Self::Nginx | Self::NginxAuth => on_path("nginx"),
+            Self::Haproxy | Self::HaproxyAuth => on_path("haproxy"),
+            Self::Caddy | Self::CaddyForward => on_path("caddy"),
             Self::Apache => on_path("apache2"),
             Self::Traefik => Ok(venv()?.join("bin/traefik")),
-            Self::Envoy => {
+            Self::Envoy | Self::EnvoyAuthz => {
                 let asked = "import envoy; print(envoy.__path__[0] + '/_bin/envoy')";
                 run(Command::new(venv()?.join("bin/python")).args(["-c", asked])).map(Into::into)
             }
@@ -92,8 +121,7 @@ impl Proxy {
 
     /// Starts the proxy before a site, and waits until it answers.
     pub async fn start(self, binary: &Path, site: &Site) -> ProxyProcess {
-        self.launch(self.prepare(binary, site, false), site, false)
-            .await
+        self.launch(self.prepare(binary, site, false), site).await
     }
 
     /// Like [`Proxy::start`], after an admin has replaced some texts in one of the proxy's files.
@@ -112,29 +140,30 @@ impl Proxy {
             text = text.replacen(from, to, 1);
         }
         std::fs::write(file, text).unwrap();
-        self.launch(prepared, site, false).await
+        self.launch(prepared, site).await
     }
 
     /// Starts nginx with a second port for HTTPS. It reads the site's `tls.pem` and `tls.key`.
     pub async fn start_nginx_with_tls(binary: &Path, site: &Site) -> ProxyProcess {
         let prepared = Self::Nginx.prepare(binary, site, true);
-        Self::Nginx.launch(prepared, site, true).await
+        Self::Nginx.launch(prepared, site).await
     }
 
     /// Starts nginx after a change to its file. Returns `None` if nginx refuses that file.
     pub async fn start_nginx_with(
+        self,
         binary: &Path,
         site: &Site,
         change: impl FnOnce(String) -> String,
     ) -> Option<ProxyProcess> {
-        let (mut command, [port, _]) = Self::Nginx.prepare(binary, site, false);
-        let file = site.cluster.file("Nginx/preau.conf");
+        let (mut command, [port, _]) = self.prepare(binary, site, false);
+        let file = site.cluster.file(&format!("{self:?}/preau.conf"));
         std::fs::write(&file, change(std::fs::read_to_string(&file).unwrap())).unwrap();
         run(Command::new(binary).args(command.get_args()).arg("-t")).ok()?;
-        let process = Process::start(&mut command, &site.cluster.file("Nginx.log"));
+        let process = Process::start(&mut command, &site.cluster.file(&format!("{self:?}.log")));
         let running = ProxyProcess {
             port,
-            tls_port: None,
+            second_port: 0,
             _process: process.unwrap().with_workers(),
         };
         eventually("nginx", || async {
@@ -151,7 +180,7 @@ impl Proxy {
         let ports @ [port, _] = [free_port(), free_port()];
         // Copies a configuration file with a few changes, and `begin` before it.
         let copy = |file: &str, begin: &str, changes: &[(&str, &str)]| {
-            let text = std::fs::read_to_string(deploy().join(file)).unwrap();
+            let text = std::fs::read_to_string(self.source(file)).unwrap();
             let text = changes.iter().fold(text, |text, (from, to)| {
                 assert!(text.contains(from), "{file} has no {from}");
                 text.replace(from, to)
@@ -163,7 +192,7 @@ impl Proxy {
         let mut command = Command::new(binary);
         let at = dir.to_str().unwrap();
         match self {
-            Self::Nginx => {
+            Self::Nginx | Self::NginxAuth => {
                 let listen = match has_tls {
                     true => NGINX_TLS,
                     false => "listen 127.0.0.1:8090;",
@@ -184,6 +213,16 @@ impl Proxy {
                     .arg(dir.join("nginx.conf"));
             }
             Self::Haproxy => {
+                copy("haproxy/preau-down.http", "", &[]);
+                let own = format!("{at}/");
+                let changes = [
+                    ("bind :8090", "bind 127.0.0.1:8090"),
+                    ("/etc/haproxy/", &own),
+                ];
+                let file = copy("haproxy/haproxy.cfg", "", &changes);
+                command.args(["-db", "-f"]).arg(file);
+            }
+            Self::HaproxyAuth => {
                 // Tests run side by side, and a machine has one namespace for abstract sockets.
                 let socket = ("abns@preau-gates", &*format!("abns@preau-{port}"));
                 copy("haproxy/preau.lua", "", &[socket]);
@@ -197,19 +236,20 @@ impl Proxy {
                 let file = copy("haproxy/haproxy.cfg", "", &changes);
                 command.args(["-db", "-f"]).arg(file);
             }
-            Self::Caddy => {
-                let changes = [
-                    (":8090 {", ":8090 {\n\tbind 127.0.0.1"),
-                    ("\torder ", "\tadmin off\n\torder "),
-                ];
-                let file = copy("caddy/Caddyfile", "", &changes);
+            Self::Caddy | Self::CaddyForward => {
+                let bind = (":8090 {", ":8090 {\n\tbind 127.0.0.1");
+                let admin = ("\torder ", "\tadmin off\n\torder ");
+                let file = match self.asks() {
+                    true => copy("caddy/Caddyfile", "", &[bind, admin]),
+                    false => copy("caddy/Caddyfile", "{\n\tadmin off\n}\n", &[bind]),
+                };
                 command.args(["run", "--adapter", "caddyfile", "--config"]);
                 command
                     .arg(file)
                     .env("HOME", &dir)
                     .env("XDG_DATA_HOME", &dir);
             }
-            Self::Envoy => {
+            Self::Envoy | Self::EnvoyAuthz => {
                 let changes = [("address: 0.0.0.0", "address: 127.0.0.1")];
                 let file = copy("envoy/envoy.yaml", "", &changes);
                 command.args([
@@ -255,14 +295,13 @@ impl Proxy {
 
     async fn launch(
         self,
-        (mut command, [port, second]): (Command, [u16; 2]),
+        (mut command, [port, second_port]): (Command, [u16; 2]),
         site: &Site,
-        has_tls: bool,
     ) -> ProxyProcess {
         let process = Process::start(&mut command, &site.cluster.file(&format!("{self:?}.log")));
         let running = ProxyProcess {
             port,
-            tls_port: has_tls.then_some(second),
+            second_port,
             _process: process.unwrap().with_workers(),
         };
         let user = User::new(port);
@@ -287,7 +326,7 @@ pub fn deploy() -> PathBuf {
 /// Replaces the ports in a file of `deploy` by those of the test. It does so in two steps, because a new port may look
 /// like one of the old ones. The lines of further gates lose their `# ` if the site has these
 /// gates.
-fn with_ports(text: &str, site: &Site, [public, inner]: [u16; 2]) -> String {
+pub fn with_ports(text: &str, site: &Site, [public, inner]: [u16; 2]) -> String {
     let mut ports = vec![(8000, site.portal.port), (8090, public), (8089, inner)];
     for (nth, gate) in (0..).zip(site.gates()) {
         ports.extend([(8080 + nth, gate.port), (9191 + nth, gate.ext_authz_port)]);
@@ -300,10 +339,10 @@ fn with_ports(text: &str, site: &Site, [public, inner]: [u16; 2]) -> String {
         false => line.to_owned() + "\n",
     };
     let mut text: String = text.lines().map(enable).collect();
-    // HAProxy's file ends its list after three gates.
+    // HAProxy's files end their lists after three gates.
     for nth in 3..site.gates().len() {
-        let line = format!("    server gate-{} 127.0.0.1:{}\n", nth + 1, 8080 + nth);
-        text = text.replace("\nbackend gate_down", &format!("{line}\nbackend gate_down"));
+        let line = |nth| format!("    server gate-{} 127.0.0.1:{}\n", nth + 1, 8080 + nth);
+        text = text.replace(&line(nth - 1), &(line(nth - 1) + &line(nth)));
     }
     let marked = ports.iter().fold(text, |text, (from, mark, _)| {
         text.replace(from, &mark.to_string())

@@ -156,11 +156,11 @@ async fn users_behind_haproxy_outlast_stopped_and_killed_gates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts six proxies"]
+#[ignore = "long: starts ten proxies"]
 async fn each_proxy_balances_between_the_gates_and_passes_over_one_out_of_service() {
     let mut full = Full::start().await;
     let mut running = Vec::new();
-    for proxy in Proxy::ALL {
+    for proxy in Proxy::all() {
         if let Some(binary) = proxy.find_or_skip().await {
             running.push((proxy, proxy.start(&binary, &full.site).await));
         }

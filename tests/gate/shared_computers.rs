@@ -98,17 +98,17 @@ async fn address_that_only_looks_like_a_logout_ends_no_session() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts six proxies"]
+#[ignore = "long: starts ten proxies"]
 async fn tab_sends_a_form_by_itself_only_if_it_is_known_to_be_work() {
     let site = Site::with_defaults(1, "", "").await;
     let [_pupil, waiting] = fill(site.gate(0).port).await;
     let long = format!("state={}&password=s3cret", "a".repeat(5_000));
-    for proxy in Proxy::ALL {
+    for proxy in Proxy::all() {
         let Some(binary) = proxy.find_or_skip().await else {
             continue;
         };
         let running = proxy.start(&binary, &site).await;
-        let shows_forms = matches!(proxy, Proxy::Nginx | Proxy::Haproxy | Proxy::Apache);
+        let shows_forms = !matches!(proxy, Proxy::CaddyForward | Proxy::EnvoyAuthz);
         let if_shown = |fate| if shows_forms { fate } else { "by its user" };
         for (path, form, wanted) in [
             ("/", "user=lea&password=s3cret", if_shown("dropped")),

@@ -107,6 +107,25 @@ impl Site {
         this
     }
 
+    /// Like [`Site::start_with`], before a portal that the test starts at `portal.port`.
+    pub async fn before_own_portal(
+        pool: &str,
+        settings: &str,
+        capacity: usize,
+        gates: usize,
+    ) -> Self {
+        let cluster = Cluster::start(1).await;
+        let mut this = Self::prepare(cluster, pool, settings, capacity, gates).await;
+        let port = free_port();
+        for nth in 0..gates {
+            this.set_upstream(nth, &format!("http://127.0.0.1:{port}"));
+            this.spawn_gate(nth);
+            this.wait_until_ready(nth).await;
+        }
+        this.portal.port = port;
+        this
+    }
+
     /// Like [`Site::start_with`], but the gates have yet to start.
     pub async fn prepare(
         cluster: Cluster,

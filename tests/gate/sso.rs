@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use testkit::{Cluster, Process, eventually, free_port};
+use testkit::{Process, eventually, free_port};
 use tokio::time::sleep;
 
 use crate::browser::{browser_scripts, run_script};
@@ -108,10 +108,9 @@ impl Ent {
         let (binary, scripts) = (Proxy::Nginx.find_or_skip().await?, browser_scripts().await?);
         let pool = format!("[pool.session]\nmax_s = {session_s}");
         let settings = format!("grace_s = {GRACE_S}\n{GUIDE}{}", logout_link());
-        let mut site = Site::start_with(Cluster::start(1).await, &pool, &settings, 1, 3).await;
+        // The browser's script is the portal, and counts the users.
+        let site = Site::before_own_portal(&pool, &settings, 1, 3).await;
         site.wait_until_met().await;
-        // The browser's script listens here, and counts the users.
-        site.portal.port = free_port();
         let dir = site.cluster.file("");
         run(Command::new("openssl")
             .args(["req", "-x509", "-newkey", "rsa:2048", "-nodes"])
@@ -123,7 +122,7 @@ impl Ent {
 
         let ports = servers.map(|name| (name, free_port()));
         let numbers = [
-            ("ENT_PORT", nginx.tls_port.unwrap().into()),
+            ("ENT_PORT", nginx.second_port.into()),
             ("COUNTER_PORT", site.portal.port.into()),
             ("OUTSIDE_PORT", free_port().into()),
             ("SESSION_S", session_s),

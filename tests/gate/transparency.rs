@@ -27,11 +27,11 @@ async fn gate_changes_no_request_and_lets_no_waiting_user_browse() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts six proxies"]
+#[ignore = "long: starts ten proxies"]
 async fn proxies_change_no_request_and_let_no_waiting_user_browse() {
     let site = Site::with_defaults(50, "", RULES).await;
     let (mut running, mut ways) = (Vec::new(), Vec::new());
-    for proxy in Proxy::ALL {
+    for proxy in Proxy::all() {
         if let Some(binary) = proxy.find_or_skip().await {
             let process = proxy.start(&binary, &site).await;
             ways.push((format!("{proxy:?}"), process.port));

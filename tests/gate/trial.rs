@@ -26,11 +26,11 @@ pub fn trial(site: &Site, port: u16, path: &str) -> Result<String, String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts six proxies"]
+#[ignore = "long: starts ten proxies"]
 async fn trial_meets_every_gate_behind_each_proxy() {
     let site = Site::start_with(Cluster::start(1).await, "", "", 200, 3).await;
     site.wait_until_met().await;
-    for proxy in Proxy::ALL {
+    for proxy in Proxy::all() {
         let Some(binary) = proxy.find_or_skip().await else {
             continue;
         };
@@ -94,18 +94,34 @@ async fn trial_needs_an_operator_and_overtakes_no_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: makes a trial"]
+async fn trial_says_that_a_gate_behind_the_shipped_file_needs_an_upstream() {
+    let Some(nginx) = Proxy::Nginx.find_or_skip().await else {
+        return;
+    };
+    let mut site = Site::start(100, 1).await;
+    site.restart_with(0, |file| file.replace("\nupstream", "\n# upstream"))
+        .await;
+    let proxy = Proxy::Nginx.start(&nginx, &site).await;
+    let found = trial(&site, proxy.port, "/").unwrap_err();
+    assert!(found.contains("Set it to the portal's address"), "{found}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: makes two trials"]
 async fn trial_names_a_server_that_goes_around_the_gate_and_a_lost_script() {
     let Some(nginx) = Proxy::Nginx.find_or_skip().await else {
         return;
     };
-    for (from, to, words) in [
+    for (proxy, from, to, words) in [
         (
+            Proxy::NginxAuth,
             "fail_timeout=2s;",
             "weight=19; server PORTAL;",
             "5 of 100 requests",
         ),
         (
+            Proxy::Nginx,
             "location ^~",
             "location ~ \\.js$ { return 404; } location",
             "session.js",
@@ -116,7 +132,7 @@ async fn trial_names_a_server_that_goes_around_the_gate_and_a_lost_script() {
         // With a zone, nginx's workers take turns together.
         let zone = |file: String| file.replacen("keepalive 64;", "zone z 1m; keepalive 64;", 1);
         let change = |file: String| zone(file.replacen(from, &to, 1));
-        let proxy = Proxy::start_nginx_with(&nginx, &site, change).await;
+        let proxy = proxy.start_nginx_with(&nginx, &site, change).await;
         let found = trial(&site, proxy.as_ref().unwrap().port, "/").unwrap_err();
         assert!(found.contains(words), "{found}");
     }
@@ -124,6 +140,7 @@ async fn trial_names_a_server_that_goes_around_the_gate_and_a_lost_script() {
 
 /// A portal whose five slots are taken, behind nginx.
 async fn full_site(
+    proxy: Proxy,
     settings: &str,
     change: (&str, &str),
 ) -> Option<(Site, ProxyProcess, Vec<User>)> {
@@ -137,9 +154,7 @@ async fn full_site(
     site.restart_with(0, |file| format!("{settings}\n{file}"))
         .await;
     let change = |file: String| file.replace(change.0, change.1);
-    let proxy = Proxy::start_nginx_with(&nginx, &site, change)
-        .await
-        .unwrap();
+    let proxy = proxy.start_nginx_with(&nginx, &site, change).await.unwrap();
     Some((site, proxy, seated))
 }
 
@@ -177,7 +192,7 @@ async fn plain_doctor_names_what_a_gate_can_know_of_a_mistake() {
         (bypass, same, "nearly all pages bypass it"),
     ];
     join_all(cases.map(async |(settings, change, words)| {
-        let Some((site, proxy, _)) = full_site(settings, change).await else {
+        let Some((site, proxy, _)) = full_site(Proxy::NginxAuth, settings, change).await else {
             return;
         };
         eventually(words, || async {
@@ -194,7 +209,8 @@ async fn plain_doctor_names_what_a_gate_can_know_of_a_mistake() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: watches a full portal for 45 s"]
 async fn full_portal_with_robots_and_monitors_is_well_and_says_why_users_wait() {
-    let Some((site, proxy, mut seated)) = full_site("", ("server", "server")).await else {
+    let Some((site, proxy, mut seated)) = full_site(Proxy::Nginx, "", ("server", "server")).await
+    else {
         return;
     };
     let mut waiting = come(proxy.port).await;

@@ -8,12 +8,13 @@ use std::time::Duration;
 use testkit::{Cluster, Process, eventually, free_port};
 use tokio::time::sleep;
 
-use crate::browser::{browser_scripts, nginx, run_script};
+use crate::browser::{browser_scripts, run_script};
 use crate::connected_portal::{install, settings, start};
+use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::site::{Site, run};
 use crate::user::User;
 
-const DOKUWIKI: &str = "/usr/share/dokuwiki";
+pub const DOKUWIKI: &str = "/usr/share/dokuwiki";
 const RULES: &str = r#"rules = [
     { action = "logout", query = "do=logout" },
     { action = "background", path = "/lib/exe/taskrunner.php" },
@@ -43,9 +44,8 @@ async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
     let Some(scripts) = scripts_for_wiki().await else {
         return;
     };
-    let mut site = Site::start_with(Cluster::start(1).await, "", RULES, 1, 3).await;
+    let mut site = Site::before_own_portal("", RULES, 1, 3).await;
     let dir = site.cluster.file("wiki");
-    site.portal.port = free_port();
     let _wiki = start_wiki(&dir, site.portal.port).await;
     let Some((_nginx, base)) = nginx(&site).await else {
         return;
@@ -107,10 +107,8 @@ async fn write_essay(capacity: usize, case: &str, gates: usize) {
     let Some(scripts) = scripts_for_wiki().await else {
         return;
     };
-    let (cluster, pool) = (Cluster::start(1).await, "[pool.session]\nidle_s = 8");
-    let mut site = Site::start_with(cluster, pool, RULES, capacity, gates).await;
+    let site = Site::before_own_portal("[pool.session]\nidle_s = 8", RULES, capacity, gates).await;
     let dir = site.cluster.file("wiki");
-    site.portal.port = free_port();
     let _wiki = start_wiki(&dir, site.portal.port).await;
     let Some((_nginx, base)) = nginx(&site).await else {
         return;
@@ -124,8 +122,16 @@ async fn write_essay(capacity: usize, case: &str, gates: usize) {
     .await;
 }
 
-/// Starts a wiki that keeps its settings and data in `dir`. Only `eleve` may write.
-async fn start_wiki(dir: &Path, port: u16) -> Process {
+/// Starts nginx with the shipped file, and returns its address.
+async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
+    let binary = Proxy::Nginx.find_or_skip().await?;
+    let running = Proxy::Nginx.start(&binary, site).await;
+    let address = format!("http://127.0.0.1:{}", running.port);
+    Some((running, address))
+}
+
+/// Writes a wiki's settings and data to `dir`, and returns the flags for PHP. Only `eleve` may write.
+pub fn prepare_wiki(dir: &Path) -> [String; 3] {
     let folders = "attic cache index locks log media media_attic media_meta meta pages tmp";
     for folder in folders.split(' ') {
         std::fs::create_dir_all(dir.join(folder)).unwrap();
@@ -150,16 +156,17 @@ async fn start_wiki(dir: &Path, port: u16) -> Process {
     ] {
         std::fs::write(dir.join(name), text).unwrap();
     }
+    [
+        format!("-dauto_prepend_file={}/start.php", dir.display()),
+        format!("-dsession.save_path={}/tmp", dir.display()),
+        "-dupload_max_filesize=8M".into(),
+    ]
+}
+
+async fn start_wiki(dir: &Path, port: u16) -> Process {
     let mut php = Command::new("php");
-    php.arg(format!("-dauto_prepend_file={}/start.php", dir.display()))
-        .arg(format!("-dsession.save_path={}/tmp", dir.display()))
-        .args([
-            "-dupload_max_filesize=8M",
-            "-t",
-            DOKUWIKI,
-            "-S",
-            &format!("127.0.0.1:{port}"),
-        ]);
+    php.args(prepare_wiki(dir))
+        .args(["-t", DOKUWIKI, "-S", &format!("127.0.0.1:{port}")]);
     let server = Process::start(&mut php, &dir.join("requests.log")).unwrap();
     eventually("the wiki answers", || async {
         User::new(port).get("/doku.php", &[]).await

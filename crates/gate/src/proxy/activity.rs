@@ -13,7 +13,7 @@ use crate::request::{PortalRequest, RequestKind, User};
 use crate::server::{Observer, Part};
 use crate::waiting_room::WaitingRoom;
 
-/// Interval at which a request in progress counts as activity.
+/// Longest interval at which a request in progress counts as activity.
 const ACTIVITY_EVERY: Duration = Duration::from_secs(15);
 
 /// A request that was let through to the portal.
@@ -65,6 +65,13 @@ impl Observer for InProgress {
     }
 }
 
+/// Returns the interval at which a request counts as activity. It must be well within the idle limit.
+fn interval(room: &WaitingRoom) -> Duration {
+    let idle_s = room.status_cache.get().and_then(|it| it.idle_s);
+    let third = idle_s.map(|it| Duration::from_secs(it.max(3).into()) / 3);
+    third.map_or(ACTIVITY_EVERY, |it| it.min(ACTIVITY_EVERY))
+}
+
 /// Keeps the slot of a request until the guard is dropped. If the slot ends before and there is no
 /// room, it cancels the token, which closes a connection that has become a tunnel.
 fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
@@ -84,7 +91,7 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
     (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
         // An heir may get the slot of a gate that is out of service, long before the next look.
-        let pause = || timeout(ACTIVITY_EVERY, room.region.out_of_service.notified());
+        let pause = || timeout(interval(&room), room.region.out_of_service.notified());
         while let Some(woken) = done.run_until_cancelled(pause()).await {
             if woken.is_ok() && !matches!(basis, Basis::Bypass) {
                 return tunnel.cancel();

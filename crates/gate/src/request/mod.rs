@@ -422,13 +422,4 @@ mod tests {
             assert!(!over_https(Some(plain)), "{plain}");
         }
     }
-
-    /// Without the scheme, users over plain HTTP would never get in.
-    #[test]
-    fn haproxy_passes_the_scheme_on() {
-        let script = include_str!("../../../../deploy/haproxy/preau.lua");
-        let (_, headers) = script.split_once("local SKIPPED = {").unwrap();
-        let (headers, _) = headers.split_once('}').unwrap();
-        assert!(!headers.contains("x-forwarded-proto"), "{headers}");
-    }
 }

@@ -1,7 +1,8 @@
 //! Endpoints for proxies that ask the gate whether to let a request through.
 //!
-//! nginx and HAProxy read only the status of `/preau/auth`. If it isn't 2xx, they pass on the answer of `/preau/wait`.
-//! Traefik and Caddy ask `/preau/forward`, and pass on its answer if it isn't 2xx.
+//! A hook such as nginx's `auth_request` reads only the status of `/preau/auth`. If it isn't 2xx, the proxy passes on
+//! the answer of `/preau/wait`. One such as Caddy's `forward_auth` asks `/preau/forward`, and passes on its answer if
+//! it isn't 2xx. The files in `deploy` use neither: they pass every request through the gate.
 
 use std::sync::Arc;
 

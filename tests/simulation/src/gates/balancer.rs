@@ -1,4 +1,4 @@
-//! Spreads requests over the gates, with the checks, timeouts and retries of `deploy/haproxy`.
+//! Spreads requests over the gates, with the checks, timeouts and retries of `tests/gate/asking/haproxy.cfg`.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -42,6 +42,8 @@ pub struct CachedStatus {
     pub pace: Option<Duration>,
     /// Time for which a user is warned of a session's end, in seconds; 0 without a limit.
     pub warning_s: u32,
+    /// The pool's idle limit, in seconds.
+    pub idle_s: Option<u32>,
     cached_at: Instant,
     /// When the coordinator last answered.
     connected_at: Instant,
@@ -79,9 +81,10 @@ impl StatusCache {
         let peers = front_end.shared().peers();
         let reachable = peers.iter().filter(|peer| peer.is_reachable).count();
         status.peers = (reachable as u64, (peers.len() - reachable) as u64);
-        status.warning_s = front_end
+        let session = front_end
             .shared()
-            .inspect(|it| it.rules.session.with_defaults().warning_s);
+            .inspect(|it| it.rules.session.with_defaults());
+        (status.warning_s, status.idle_s) = (session.warning_s, session.idle_s);
         status.held = front_end.shared().inspect(|it| it.gate.held());
         status.pace = front_end.shared().inspect(|it| it.gate.queue.pace());
         *self.latest.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(status));
@@ -128,6 +131,7 @@ impl CachedStatus {
             held: 0,
             pace: None,
             warning_s: 0,
+            idle_s: None,
             cached_at: now,
             connected_at,
             leased_until,

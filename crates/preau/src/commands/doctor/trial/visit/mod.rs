@@ -30,9 +30,9 @@ const ROUTE: &str =
     "Let the proxy pass every path below /preau/ to the gates, as its shipped file does.";
 const REACH: &str = "Check that the proxy reaches the gates: their addresses, and the firewall.";
 const KEEP_PAGES: &str = "Let no proxy or balancer drop cookies, or replace pages with status 503.";
-const PASS_ANSWER: &str = "Let the proxy pass the gate's own answer on (in nginx, by \
-                           `error_page 401`), and check that it reaches every gate. With Envoy, \
-                           check `trusted_proxies` too.";
+const PASS_ANSWER: &str = "Let the proxy pass every request to the gates, and their answers on, as \
+                           its shipped file does. Check that it reaches every gate, and is in \
+                           `trusted_proxies`.";
 const PASS_COOKIES: &str = "Let the proxy pass Cookie and Set-Cookie, and send the same \
                             X-Forwarded-Proto everywhere. Give all gates the same `keys` and \
                             `cookie`.";
@@ -213,7 +213,8 @@ impl Visitor {
             poll.await.is_some_and(|it| !it.stamp.is_empty()),
         ) {
             (true, _) if !answer.stamp.is_empty() && status == StatusCode::NOT_FOUND => {
-                "This gate has no `upstream`. Give the address of the proxy that asks it."
+                "This gate has no `upstream`. Set it to the portal's address, as the shipped files \
+                 for proxies need. If a proxy only asks this gate, give its address to --url."
             }
             (true, false) if status == StatusCode::BAD_REQUEST => {
                 "Check the scheme and port of --url, and that the proxy reaches the gates."
@@ -226,11 +227,11 @@ impl Visitor {
                     .is_some_and(|it| self.resolve(it).is_none()) =>
             {
                 "If the portal is at that other host, give its address to --url. Otherwise users \
-                 get past the gate: look for a `bypass` rule, and check that the proxy asks it."
+                 get past the gate: look for a `bypass` rule, and check that the proxy goes through it."
             }
             (false, true) => {
                 "Users get past the gate. Look for a `bypass` rule that covers this address, or a \
-                 `logout` rule, and check that the proxy asks the gate, with the user's cookies."
+                 `logout` rule, and check that the proxy goes through the gate, with the user's cookies."
             }
             (false, false) => {
                 "Users get past the gate. Check that the balancer and the proxy go through it, \

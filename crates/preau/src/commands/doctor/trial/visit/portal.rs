@@ -26,8 +26,7 @@ impl Visitor {
         let caching = String::from_iter(answer.all("cache-control")).to_ascii_lowercase();
         let has = |words: &[&str]| words.iter().any(|it| caching.contains(it));
         if has(&["public", "max-age"]) && !has(&["private", "no-store", "no-cache"]) {
-            let cure =
-                "Let the proxy mark an answer with a seat as private, as its shipped file does.";
+            let cure = "Let the proxy keep the gate's Cache-Control, or mark an answer with a seat as private.";
             return Err(self.fault("a cache may give its seat to other users", cure));
         }
         if !is_first {
