@@ -51,7 +51,8 @@ impl WatchedForm {
         }
         let outcome = outcome.unwrap_or(Outcome::Unknown);
         let cookies = &room.requests.load().cookies;
-        let receipt = cookies.set_receipt(Receipt { number, outcome }, user.over_https);
+        let receipt =
+            cookies.set_receipt(Receipt { number, outcome }, &user.jar, &|it| room.owner(it));
         let receipt = WaitingRoom::for_browser(receipt, user);
         for cookie in receipt.into_iter().chain(kept_cookie(0)) {
             answer.headers_mut().append(SET_COOKIE, cookie);

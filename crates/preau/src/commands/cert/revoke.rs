@@ -15,7 +15,7 @@ use super::{failed, file_stem, impossible, invalid, load, write_list};
 
 /// Revoke every certificate that a name has had. This can't be undone.
 ///
-/// With an admin's certificate in --tls-cert, the cluster records the revocation. Its next call
+/// With an admin's certificate in --tls-cert, the cluster records the revocation. The next call
 /// with such a key fails, and every node and gate closes the connections within seconds.
 ///
 /// The certificates are also added to DIR/crl.pem. If the authority's machine can't reach the
