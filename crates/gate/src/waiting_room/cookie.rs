@@ -81,7 +81,7 @@ impl WaitingRoom {
     }
 
     /// Gives a cookie the attributes that suit a user's browser.
-    fn for_browser(cookie: Option<HeaderValue>, user: &User) -> Option<HeaderValue> {
+    pub(super) fn for_browser(cookie: Option<HeaderValue>, user: &User) -> Option<HeaderValue> {
         match user.cookie_crosses_sites {
             true => across_sites(cookie?),
             false if user.hides_https => only_over_https(&cookie?),
