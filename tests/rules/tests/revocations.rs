@@ -1,7 +1,10 @@
 //! Revoked certificates only accumulate.
 
 use quota::limits::{MAX_ISSUER_BYTES, MAX_ISSUERS, MAX_REVOKED, MAX_SERIAL_BYTES};
-use quota::{AuditFilter, CertificateId, Command, LogEntry, Refusal, Restore, Revoke, Role, State};
+use quota::{
+    AuditFilter, CertificateId, Command, EditBudget, Layer, LogEntry, Place, Refusal, Restore,
+    Revoke, Role, Set, Setting, State,
+};
 
 use crate::common::*;
 
@@ -13,6 +16,17 @@ fn revoked(state: &State) -> usize {
 fn restore_adds_the_backups_revocations_and_removes_none() {
     let (mut lost, mut state) = (State::default(), State::default());
     run(&mut lost, 1, revoke(None, 0..2)).unwrap();
+    // A signal has a field of its own in a snapshot, next to that of the revocations.
+    let budget = vec![set_pool("ent", 9), set_region("corse", 1, None, 1)];
+    run(&mut lost, 1, configure("budget", budget)).unwrap();
+    let signal = Set::new("ent", Place::region("corse"), Layer::Signal);
+    let signal = signal.with(Setting::PortalSlots, Some(8));
+    run(
+        &mut lost,
+        1,
+        EditBudget::new("signal".to_owned(), vec![signal.into()]).into(),
+    )
+    .unwrap();
     run(&mut state, 2, revoke(None, 1..4)).unwrap();
     let before = state.revocations().checksum();
     let restore = Command::Restore(Restore {

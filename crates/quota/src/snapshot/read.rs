@@ -101,10 +101,11 @@ impl State {
     }
 
     fn from_v1(version: u8, from: StateV1<'_>, fields: &[Field]) -> Result<Self, DecodeError> {
-        let signals = match fields.last() {
-            Some(Field::Signals(numbers)) => &numbers[..],
-            _ => &[],
-        };
+        let signals = fields.iter().find_map(|it| match it {
+            Field::Signals(numbers) => Some(&numbers[..]),
+            _ => None,
+        });
+        let signals = signals.unwrap_or_default();
         let number = from.next_number;
         ensure((1..=MAX_LEASE_NUMBER + 1).contains(&number), || {
             format!("its next lease has number {number}")
