@@ -8,6 +8,7 @@ mod machine;
 mod named_gates;
 mod outages;
 mod pupil;
+mod repeated_forms;
 
 /// The portals of `tests/libraries`. The first three have clients too.
 const KINDS: [&str; 5] = ["java", "php", "node", "wsgi", "asgi"];

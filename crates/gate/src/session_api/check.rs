@@ -22,7 +22,9 @@ use crate::admission::{Activity, Answer, Decision, Question, Reply};
 use crate::config::Action;
 use crate::metrics::EntryPoint;
 use crate::page::Submission;
-use crate::request::{Content, PortalRequest, Relay, RequestKind, Target, User, host, peer};
+use crate::request::{
+    Content, Outcome, PortalRequest, Receipt, Relay, RequestKind, Target, User, host, peer,
+};
 use crate::responses::{self, no_store, refuse_speculation, see_other, set_retry_after};
 use crate::routes::link::Link;
 use crate::user_status::{State, UserStatus};
@@ -197,7 +199,7 @@ impl Calls {
             late_until_s: call.late_until_s(),
             ..Proof::default()
         };
-        let verdict = match &reply.answer {
+        let mut verdict = match &reply.answer {
             Answer::Status(status, _) if status.state.is_in() => {
                 let at_work = match user.step {
                     Some(Step::Work) => Some(true),
@@ -233,6 +235,28 @@ impl Calls {
                 verdict
             }
         };
+        // With a `public_url`, the portal may not relay the page that keeps a repeated form.
+        if verdict.passes && begins && self.public_url.is_empty() {
+            let is_hurried = is_ending || !reply.answer.is_in();
+            match room.admission.pass_named_once(key, &wanted, is_hurried) {
+                Ok(None) => {}
+                Ok(Some(number)) => {
+                    let outcome = Outcome::Unknown;
+                    for cookie in room.receipt_cookies(Receipt { number, outcome }, &user) {
+                        let cookie = String::from_utf8_lossy(cookie.as_bytes());
+                        verdict.headers.push(format!("set-cookie: {cookie}"));
+                    }
+                    // A cached verdict would let the same form pass again.
+                    (proof.fresh_for_s, verdict.cache_s) = (0, 0);
+                }
+                Err(missed) => {
+                    let kept = Submission::KeptInDoubt(Some(missed));
+                    let page = self.keep_form(front_end, &call, kept, (&reply.answer, &user));
+                    verdict = relay::verdict(page.ok_or_else(unsure)?, &request.base).await;
+                    proof.fresh_for_s = 0;
+                }
+            }
+        }
         Ok(call.with_proof(verdict, Some(proof), &user))
     }
 
@@ -273,31 +297,34 @@ impl Calls {
             };
             return Some(responses::turn_away(&room.admission, &status.into()));
         }
-        let portal = origin(call.caller.portal.url.as_deref());
-        let token = answer.token_of(user).filter(|_| !answer.is_gone()).cloned();
-        let link = Link::new(user.key?, token, user.class.clone(), portal);
+        if wanted.kind == RequestKind::Form && self.public_url.is_empty() {
+            return self.keep_form(front_end, call, Submission::kept(wanted), (answer, user));
+        }
+        let link = call.link(answer, user)?;
         if wanted.kind == RequestKind::Page {
             let page = link.page(front_end, &wanted.path)?;
             return Some(see_other(&format!("{}{page}", self.public_url)));
         }
-        // The waiting page leads back with a GET, which a form's address may not take.
-        let home = format!("{}/", call.request.base);
-        if self.public_url.is_empty() {
-            let to = link.way_back(front_end, &home)?;
-            return Some(room.keep_form(
-                Submission::kept(wanted),
-                (answer, user),
-                &to,
-                &call.head.headers,
-            ));
-        }
-        let url = format!("{}{}", self.public_url, link.page(front_end, &home)?);
+        let url = format!("{}{}", self.public_url, link.page(front_end, &call.home())?);
         let page = KEPT_PAGE.replace("{url}", &url.replace('&', "&amp;"));
         let mut response = (StatusCode::SERVICE_UNAVAILABLE, Html(page)).into_response();
         if let Answer::Status(status, _) = answer {
             set_retry_after(&mut response, status.ask_in_s);
         }
         Some(no_store(response))
+    }
+
+    /// Returns the page that keeps a form, at the portal's own address.
+    fn keep_form(
+        &self,
+        front_end: &FrontEnd,
+        call: &Call<'_>,
+        kept: Submission,
+        (answer, user): (&Answer, &User),
+    ) -> Option<Response> {
+        let to = call.link(answer, user)?.way_back(front_end, &call.home())?;
+        let headers = &call.head.headers;
+        Some(self.room.keep_form(kept, (answer, user), &to, headers))
     }
 }
 
@@ -317,6 +344,19 @@ impl Call<'_> {
             skip_cookie: true,
             ..user
         }
+    }
+
+    /// Returns the link by which the gate's pages know the user.
+    fn link(&self, answer: &Answer, user: &User) -> Option<Link> {
+        let portal = origin(self.caller.portal.url.as_deref());
+        let token = answer.token_of(user).filter(|_| !answer.is_gone()).cloned();
+        Some(Link::new(user.key?, token, user.class.clone(), portal))
+    }
+
+    /// Returns where a form's waiting page leads back to. It does so with a GET, which the form's
+    /// own address may not take.
+    fn home(&self) -> String {
+        format!("{}/", self.request.base)
     }
 
     /// Returns until when a user who isn't in may submit. Only the gate of their session knows that

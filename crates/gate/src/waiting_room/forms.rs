@@ -50,11 +50,7 @@ impl WatchedForm {
             return room.keep_form(kept, (&has_no_place, user), &self.path, &self.headers);
         }
         let outcome = outcome.unwrap_or(Outcome::Unknown);
-        let cookies = &room.requests.load().cookies;
-        let receipt =
-            cookies.set_receipt(Receipt { number, outcome }, &user.jar, &|it| room.owner(it));
-        let receipt = WaitingRoom::for_browser(receipt, user);
-        for cookie in receipt.into_iter().chain(kept_cookie(0)) {
+        for cookie in room.receipt_cookies(Receipt { number, outcome }, user) {
             answer.headers_mut().append(SET_COOKIE, cookie);
         }
         answer
@@ -83,11 +79,20 @@ impl WaitingRoom {
         let html = page.html(reference, Some(kept), status, language, to);
         let mut response =
             self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html);
-        let is_watched = user.key.is_none() && !user.skip_cookie;
+        // A library passes cookies on, although its user has no token in them.
+        let is_watched = user.key.is_some() || !user.skip_cookie;
         if let Some(cookie) = kept_cookie(TOKEN_LIFE_S).filter(|_| is_watched) {
             response.headers_mut().append(SET_COOKIE, cookie);
         }
         response
+    }
+
+    /// Returns the `Set-Cookie` headers of the answer to a watched form.
+    pub(crate) fn receipt_cookies(&self, receipt: Receipt, user: &User) -> Vec<HeaderValue> {
+        let cookies = &self.requests.load().cookies;
+        let receipt = cookies.set_receipt(receipt, &user.jar, &|it| self.owner(it));
+        let receipt = Self::for_browser(receipt, user);
+        receipt.into_iter().chain(kept_cookie(0)).collect()
     }
 
     /// Returns what to say of a late form, on the page that its user has opened next.

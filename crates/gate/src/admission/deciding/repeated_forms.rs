@@ -9,8 +9,8 @@
 use std::hash::{Hash as _, Hasher as _};
 use std::time::Duration;
 
-use client::clock;
 use client::tokens::unverified_id;
+use client::{UserKey, clock};
 
 use super::overtime::is_far_from_limit;
 use crate::admission::hints::Hint;
@@ -102,11 +102,7 @@ impl Admission {
             Question::Decide { .. } => (true, ASKS_AGAIN_WITHIN),
             _ => (false, Duration::ZERO),
         };
-        let missed = |last: Option<(u64, Duration)>| {
-            let (receipt, passed) = last?;
-            let is_recent = (pause..DOUBT_LASTS).contains(&clock::now().saturating_sub(passed));
-            (is_recent && Some(receipt) > wanted.receipt).then_some(receipt)
-        };
+        let missed = |last| recently_missed(last, wanted, pause);
         let former = sender.filter(|&it| it != id);
         let of_former = former.and_then(|it| self.receipts.get(self.receipt_key(it, wanted)));
         let verdict = match missed(of_former) {
@@ -123,6 +119,30 @@ impl Admission {
         reply.receipt = verdict.unwrap_or_else(Some);
     }
 
+    /// Like [`Admission::pass_once`], for a user whom a library names. `is_hurried` says that their
+    /// session is ending or over. Returns the receipt of a form that the gate watches.
+    ///
+    /// # Errors
+    /// The receipt of an earlier form to this address, if the browser has missed it.
+    pub fn pass_named_once(
+        &self,
+        key: UserKey,
+        wanted: &PortalRequest,
+        is_hurried: bool,
+    ) -> Result<Option<u64>, u64> {
+        if !can_be_watched(wanted) || wanted.history.is_embedded {
+            return Ok(None);
+        }
+        let is_watched = is_hurried || wanted.history.was_kept;
+        let key = self.receipt_key(key.number(), wanted);
+        self.receipts.update(key, |last| {
+            match recently_missed(*last, wanted, Duration::ZERO) {
+                Some(receipt) => Err(receipt),
+                None => Ok(is_watched.then(|| issue(last, wanted))),
+            }
+        })
+    }
+
     fn receipt_key(&self, id: u64, wanted: &PortalRequest) -> u128 {
         let mut hasher = self.hints.hasher();
         wanted.path.hash(&mut hasher);
@@ -133,6 +153,17 @@ impl Admission {
 fn can_be_watched(wanted: &PortalRequest) -> bool {
     let is_work = wanted.action.is_none() && !wanted.is_login;
     wanted.kind == RequestKind::Form && is_work && wanted.is_same_origin
+}
+
+/// Returns the last receipt for an address if a form lacks it, from a `pause` after its issue on.
+fn recently_missed(
+    last: Option<(u64, Duration)>,
+    wanted: &PortalRequest,
+    pause: Duration,
+) -> Option<u64> {
+    let (receipt, passed) = last?;
+    let is_recent = (pause..DOUBT_LASTS).contains(&clock::now().saturating_sub(passed));
+    (is_recent && Some(receipt) > wanted.receipt).then_some(receipt)
 }
 
 /// Replaces the last receipt for an address by that of a form, and returns its number.
