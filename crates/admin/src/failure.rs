@@ -143,6 +143,11 @@ impl From<Status> for Failure {
                     failure.hint(row.action)
                 }
             }
+            // The node's TLS alert has only this name.
+            None if message.contains("CertificateRevoked") => {
+                Self::unreachable(format!("the nodes refuse your certificate: {message}"))
+                    .hint("It is revoked. Ask for a new one: `preau cert new`.")
+            }
             None if connection_failed(&status) => {
                 Self::unreachable(format!("no node answered: {message}")).hint(
                     "Check that most nodes run, that --nodes or PREAU_NODES names them, and that --tls-ca is set if they \

@@ -105,6 +105,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let history = v1::DescribeHistoryRequest::default();
     let (days, frames) = (v1::ListDaysRequest::default(), v1::ReadFramesRequest::default());
     let owned = v1::ListOwnedLeasesRequest::default();
+    let revoke = v1::RevokeCertificatesRequest { name: "gone".into(), certificates: None };
     let diagnose = v1::DiagnoseRequest::default();
     let ask = v1::AskGatesRequest::default();
     let inspect = v1::InspectRequest { pool: "ent".into(), ..Default::default() };
@@ -174,6 +175,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Repair.check_certificates(seen), "MaintenanceService/CheckCertificates", "-xxxxx-"),
         row!(Repair.describe_history(history), "MaintenanceService/DescribeHistory", "-xxxxx-"),
         row!(Repair.list_owned_leases(owned), "MaintenanceService/ListOwnedLeases", "-----x-"),
+        row!(Repair.revoke_certificates(revoke), "MaintenanceService/RevokeCertificates", "-----x-"),
         row!(Repair.diagnose(diagnose), "MaintenanceService/Diagnose", "-xxxxx-"),
         row!(Repair.ask_gates(ask), "MaintenanceService/AskGates", "---xxx-"),
         row!(Repair.probe(v1::ProbeRequest {}), "MaintenanceService/Probe", "-xxxxx-"),

@@ -71,7 +71,13 @@ impl Revoke {
                 "{copy} Or repeat this command, before you make a new certificate for the name."
             )));
         }
-        if !self.cluster.has_certificate() {
+        if self.cluster.has_certificate() {
+            eprintln!(
+                "The cluster has recorded the revocation. To let {:?} in again, make a new \
+                 certificate: preau cert new",
+                self.name
+            );
+        } else {
             eprintln!("The cluster still accepts the key, because --tls-cert is not set. {copy}");
         }
         Ok(vec![path])
