@@ -228,13 +228,8 @@ async fn node_stops_beside_a_cluster_that_is_held_at_an_older_version() {
 /// Starts today's program on one node of a cluster whose nodes have these flags.
 async fn stops_beside(old: &Release, flags: &[&str]) {
     let mut cluster = Cluster::start_program_with(&old.program, flags).await;
-    by_release(
-        old,
-        &cluster,
-        "apply -f -",
-        "[[pool]]\nname = 'ent'\ncapacity = 7",
-    )
-    .ok();
+    // A new cluster of 0.7.0 takes no pool while it is held back, but every version takes a role.
+    by_release(old, &cluster, "access grant marie viewer", "").ok();
     let follower = cluster.leader().await % 3 + 1;
     cluster.terminate(follower).await;
     cluster.spawn_program(follower, &program());
@@ -245,8 +240,10 @@ async fn stops_beside(old: &Release, flags: &[&str]) {
     // Without another node, the cluster needs this one's data.
     cluster.spawn(follower);
     cluster.terminate(follower % 3 + 1).await;
-    let change = || by_release(old, &cluster, "pool capacity ent 8", "");
+    let change = || by_release(old, &cluster, "access grant jean viewer", "");
     until("a change by the release", async || change().code == 0).await;
+    let roles = by_release(old, &cluster, "access list", "").ok();
+    assert!(roles.contains("marie"), "{roles}");
 }
 
 /// Starts a cluster with a calendar's closure and capacity, a booking, a limit, and a closure by

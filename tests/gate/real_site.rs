@@ -155,6 +155,8 @@ const VARYING: [&str; 5] = [
     "content-length",
     "transfer-encoding",
 ];
+/// The gate's one addition to HTML, by which caches keep it apart from the same page with the script.
+const VARY_OF_PAGES: &str = "\nvary: Sec-Fetch-Dest, Upgrade-Insecure-Requests";
 
 struct School {
     _servers: [Process; 2],
@@ -174,7 +176,7 @@ async fn wiki_behind_nginx_behaves_as_before_and_has_no_more_users_than_slots() 
     let Some(school) = School::start().await else {
         return;
     };
-    school.check_same_answers();
+    school.check_same_answers().await;
     school.check_no_way_around();
     school.check_stream().await;
     school.check_count().await;
@@ -316,7 +318,7 @@ impl School {
         lines.join("\n")
     }
 
-    fn check_same_answers(&self) {
+    async fn check_same_answers(&self) {
         for (nth, scheme) in ["http", "https"].into_iter().enumerate() {
             let ways = [self.before, self.gated].map(|ports| (scheme, ports[nth]));
             // The first answers bring the seat, and are therefore private.
@@ -331,10 +333,23 @@ impl School {
             for (from, flags, path, wanted) in REQUESTS {
                 let [before, gated] = ways.map(|way| self.curl(way, from, flags, path));
                 assert!(before.contains(wanted), "{scheme} {flags} {path}: {before}");
+                let gated = match before.contains("content-type: text/html") {
+                    true => gated.replacen(VARY_OF_PAGES, "", 1),
+                    false => gated,
+                };
                 assert_eq!(gated, before, "{scheme} {flags} {path}");
             }
         }
-        assert_eq!(self.log("gated"), self.log("before"));
+        // nginx logs a refused upload only once its connection has closed.
+        let entries = |name| {
+            let mut entries = Vec::from_iter(self.log(name).lines().map(String::from));
+            entries.sort();
+            entries
+        };
+        until("the same logs", async || {
+            entries("gated") == entries("before")
+        })
+        .await;
         for way in [("http", self.gated[0]), ("https", self.gated[1])] {
             let left = self.curl(way, HOME, "-XPOST", "/preau/leave");
             assert!(left.contains("left="), "{left}");
