@@ -192,7 +192,7 @@ async function journey(browser, directory) {
   expect(/Votre session se termine bientôt/.test(await back.textContent('.preau-banner')), await back.textContent('.preau-banner'));
   await checkAccessibility(back, '.preau-banner');
   step('the portal’s page says that the session ends soon');
-  await back.goto(`${BASE}${await back.getAttribute('.preau-more', 'href')}`);
+  await back.goto(new URL(await back.getAttribute('.preau-more', 'href'), BASE).href);
   await until(back, 'ending');
   expect(/^Il vous reste/.test(await text(back, 'left')), await text(back, 'left'));
   await checkAccessibility(back);
