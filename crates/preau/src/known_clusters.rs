@@ -157,7 +157,7 @@ impl KnownClusters {
             return Ok(());
         }
         let dir = text_file::dir_of(&file);
-        // After `sudo`, HOME may be another account's. That of the account `preau` is a node's data.
+        // After `sudo`, HOME may be another account's. The account `preau` has a node's data as home.
         let nearest = dir.ancestors().find_map(|it| it.metadata().ok());
         let account = rustix::process::geteuid().as_raw();
         let is_own = nearest.is_some_and(|it| it.uid() == account || it.mode() & 0o022 == 0o022);

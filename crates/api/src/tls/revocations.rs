@@ -34,9 +34,9 @@ struct Shared {
 
 #[derive(Default)]
 struct Known {
-    /// Those that are in the cluster's log, or belong there.
+    /// Revocations that are in the cluster's log, or belong there.
     shared: CertificateSet,
-    /// Those of lists that don't fit into the log.
+    /// Revocations from lists that don't fit into the log.
     local: CertificateSet,
 }
 
@@ -65,7 +65,7 @@ impl Revoked {
         }
     }
 
-    /// Returns the revocations that belong into the cluster's log, and are not among `logged`.
+    /// Returns the revocations that belong in the cluster's log, and are not among `logged`.
     pub fn missing_from(&self, logged: &CertificateSet) -> CertificateSet {
         self.read().shared.without(logged)
     }

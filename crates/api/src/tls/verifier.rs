@@ -1,4 +1,4 @@
-//! Refuses revoked certificates in a handshake, so that the other side is told why.
+//! Refuses revoked certificates in a handshake, so that the other side learns why.
 //!
 //! rustls takes only signed lists, and of these only one for each authority. It could neither add
 //! lists up nor obey the cluster's log.

@@ -1,4 +1,4 @@
-//! What a browser's cookies say about earlier attempts to send a form.
+//! Reads the earlier attempts to send a form from a browser's cookies.
 //!
 //! A form that the gate watches gets a receipt with its answer. A receipt's number has a count in
 //! its upper half, which rises with each such form, and the form's fingerprint in its lower half.
@@ -16,7 +16,7 @@ use super::{Content, Outcome, Receipt, cookie_values};
 /// missed. Without a `Path`, browsers send it only to the directory of the form's address.
 pub const KEPT_COOKIE: &str = "preau-kept";
 
-/// What a browser shows of earlier attempts to send a form.
+/// The earlier attempts to send a form, as its browser shows them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormHistory {
     /// Whether a page of the gate may have kept the form.

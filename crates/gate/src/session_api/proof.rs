@@ -13,7 +13,7 @@ pub struct Proof {
     pub made_s: u32,
     /// Requests pass without a call for this long.
     pub fresh_for_s: u32,
-    /// While no gate answers, requests pass for this long. It never outlasts the lease.
+    /// While no gate answers, requests pass for this long. It ends no later than the lease.
     pub kept_for_s: u32,
     /// The portal's last word on the user's work.
     pub at_work: Option<bool>,

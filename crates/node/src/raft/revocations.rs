@@ -74,8 +74,8 @@ impl Revocations {
         }
     }
 
-    /// Puts the pending revocations into the log. Those that would stop the cluster stay pending
-    /// until their nodes have new certificates.
+    /// Puts the pending revocations into the log. A revocation that would stop the cluster stays
+    /// pending until its node has a new certificate.
     pub async fn propose_pending(&self) {
         let mut certificates = self.known().pending.clone();
         if !certificates.is_empty() && self.check(&certificates).await.is_err() {

@@ -37,7 +37,7 @@ const MAX_HELD_BYTES: usize = 256 << 10;
 /// must then inflate it to find its checksum.
 const WHOLE_WITHIN: Duration = Duration::from_millis(50);
 
-/// What a request means for the script.
+/// The purpose of a request, which decides whether its answer gets the script.
 pub enum Purpose {
     /// A browser opens a page.
     Document {

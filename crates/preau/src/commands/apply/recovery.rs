@@ -11,7 +11,7 @@ use crate::known_clusters::{Known, KnownClusters};
 #[derive(Debug)]
 pub struct NewPools<'a> {
     pub all: Vec<&'a str>,
-    /// Those whose slots may be in use.
+    /// The pools whose slots may be in use.
     pub recovering: Vec<&'a str>,
     /// The clusters that have granted those slots.
     pub lost: Vec<Known>,

@@ -83,7 +83,7 @@ impl Revoke {
         Ok(vec![path])
     }
 
-    /// Returns the certificates of the name, and those that were revoked before.
+    /// Returns the certificates of the name, and the certificates in the folder `revoked`.
     fn certificates(
         &self,
         name: &str,
