@@ -126,7 +126,8 @@ impl Gate {
             .transpose()?;
         if let (Some(tls), Some(lease_file)) = (&node_tls, &config.lease_file) {
             let revoked = tls.credentials().revoked();
-            revoked.keep_in(lease_file.with_added_extension("revoked"));
+            let kept = revoked.keep_in(lease_file.with_added_extension("revoked"));
+            kept.map_err(NodesError::Tls)?;
         }
         let settings_given = config.clone();
         let last_name = || lease_file.as_ref()?.holder();

@@ -264,6 +264,10 @@ impl Health {
                 "lease_file: {why}; a restart would end all sessions"
             ));
         }
+        let credentials = self.node_tls.as_ref().map(api::tls::Client::credentials);
+        if let Some(why) = credentials.and_then(|it| it.revoked().problem()) {
+            return Some(why);
+        }
         let why = self.secrets.failure()?;
         Some(format!(
             "the gate goes on with a file's old content, and could not restart: {why}"

@@ -116,7 +116,7 @@ impl Node {
         let disk = Replica::open(&config).await?;
         if let Some(tls) = &tls {
             let revoked = tls.credentials().revoked();
-            revoked.keep_in(config.data_dir.join("revoked"));
+            revoked.keep_in(config.data_dir.join("revoked"))?;
         }
         let connector = Connector {
             tls,

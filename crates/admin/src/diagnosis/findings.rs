@@ -253,7 +253,7 @@ impl Problem {
                     false => format!("node {node} ({address}) can't be reached from here: {error}"),
                 },
                 "If its data is lost, see `preau member replace --help`. If it runs, check the \
-                 firewall and its certificate. If not, start it there",
+                 firewall, and renew a revoked or expired certificate. If not, start it there",
             ),
             Self::NodeMoved { node, from, to } => (
                 format!("The cluster knows node {node} at {from}, but it is at {to} now."),

@@ -14,7 +14,7 @@ use text_file::{NewFile, Readers};
 use time::{Duration, OffsetDateTime};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
-use webpki::{BorrowedCertRevocationList, EndEntityCert, KeyUsage};
+use webpki::{EndEntityCert, KeyUsage};
 
 use crate::tls::files::Files;
 use crate::tls::revocations::{entries, hex};
@@ -224,10 +224,8 @@ impl Authority {
         let mut serials = BTreeSet::new();
         for list in CertificateRevocationListDer::pem_slice_iter(list) {
             let list = list.map_err(|_| Error::CouldNotParseCertificate)?;
-            let list = BorrowedCertRevocationList::from_der(&list).map_err(malformed)?;
-            for entry in &list {
-                serials.insert(entry.map_err(malformed)?.serial_number.to_vec());
-            }
+            let listed = entries(&list).map_err(malformed)?;
+            serials.extend(listed.iter().map(|it| it.serial));
         }
         for certificate in revoked {
             let certificate = EndEntityCert::try_from(certificate).map_err(malformed)?;

@@ -415,8 +415,9 @@ fn obey_lists(
     Ok(())
 }
 
-/// Whether a list has the name of the authority of the `own` chain, but is forged, or from an
-/// earlier authority of that name. webpki checks a list's signature only along with a certificate.
+/// Whether a list has the name of this process's authority, but not its signature. Such a list is
+/// forged, or comes from an earlier authority of that name. The `own` chain is needed because webpki
+/// checks a list's signature only along with a certificate.
 fn is_foreign(
     list: CertificateRevocationListDer<'static>,
     roots: &Arc<RootCertStore>,

@@ -5,7 +5,7 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use prost::Message as _;
 use quota::{CertificateId, CertificateSet};
@@ -14,6 +14,7 @@ use text_file::errands::Errands;
 use tokio_rustls::rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
 use webpki::{BorrowedCertRevocationList, CertRevocationList, EndEntityCert};
 
+use crate::tls::files::TlsError;
 use crate::v1;
 
 /// Most certificates of a list that goes into the log. The list of a public authority can have
@@ -30,6 +31,8 @@ struct Shared {
     changes: AtomicU64,
     /// Keeps [`Known::shared`] over a restart.
     file: OnceLock<PathBuf>,
+    /// Why the last write of that file has failed.
+    failure: Mutex<Option<String>>,
 }
 
 #[derive(Default)]
@@ -83,20 +86,33 @@ impl Revoked {
 
     /// Adds the revocations that an earlier run has saved in a file, and saves new ones there.
     /// Otherwise a process that restarts would trust a revoked node until it has heard a true one.
-    pub fn keep_in(&self, file: PathBuf) {
-        let saved = std::fs::read(&file).and_then(|it| Ok(v1::CertificateSet::decode(&*it)?));
-        match saved {
-            Ok(saved) => self.learn(&CertificateSet::from(&saved)),
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => {
-                let file = file.display();
-                tracing::warn!(%file, %error, "can't read the saved revocations");
-            }
-        }
+    ///
+    /// # Errors
+    /// If the file exists, and can't be read.
+    pub fn keep_in(&self, file: PathBuf) -> Result<(), TlsError> {
+        let saved = match std::fs::read(&file) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+            read => read,
+        };
+        let saved = saved.and_then(|it| Ok(v1::CertificateSet::decode(&*it)?));
+        let saved = CertificateSet::from(&saved.map_err(|error| TlsError {
+            field: "saved revocations",
+            path: file.clone(),
+            why: error.to_string(),
+            expected: "the file as Préau wrote it; to learn them from the cluster again, delete it",
+        })?);
+        self.learn(&saved);
         let _ = self.0.file.set(file);
-        if !self.read().shared.is_empty() {
+        if !self.missing_from(&saved).is_empty() {
             self.save();
         }
+        Ok(())
+    }
+
+    /// Says why a restart would forget revocations.
+    pub fn problem(&self) -> Option<String> {
+        let failure = self.0.failure.lock();
+        failure.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Adds the certificates of a revocation list.
@@ -134,9 +150,18 @@ impl Revoked {
         self.1.submit(move || {
             let message = v1::CertificateSet::from(&this.read().shared);
             let saved = text_file::replace(&file, &message.encode_to_vec(), Readers::Owner);
-            if let Err(error) = saved {
-                tracing::warn!(file = %file.display(), %error, "can't save the revocations");
-            }
+            let failure = saved.err().map(|error| {
+                format!(
+                    "can't save the revoked certificates in {}: {error}; make it writable, and \
+                     restart while the cluster is in reach",
+                    file.display()
+                )
+            });
+            *this
+                .0
+                .failure
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner) = failure;
         });
     }
 
@@ -212,18 +237,32 @@ mod tests {
     }
 
     #[test]
-    fn next_run_knows_what_this_one_has_learnt_even_after_a_damaged_file() {
+    fn next_run_knows_what_this_one_has_learnt() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("revoked");
+        let first = Revoked::default();
+        first.keep_in(file.clone()).unwrap();
+        first.learn(&[id(1)].into_iter().collect());
+        first.1.wait(Duration::from_secs(60));
+        assert_eq!(first.problem(), None);
+
+        let next = Revoked::default();
+        next.keep_in(file).unwrap();
+        assert!(next.contains(&id(1)) && !next.contains(&id(2)));
+    }
+
+    #[test]
+    fn damaged_file_is_refused_and_a_failed_write_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("revoked");
         std::fs::write(&file, "\u{7f}damaged").unwrap();
-        let first = Revoked::default();
-        first.keep_in(file.clone());
-        first.learn(&[id(1)].into_iter().collect());
-        first.1.wait(Duration::from_secs(60));
+        let refusal = Revoked::default().keep_in(file).unwrap_err();
+        assert!(refusal.to_string().ends_with("delete it"), "{refusal}");
 
-        let next = Revoked::default();
-        next.keep_in(file);
-        assert!(next.contains(&id(1)) && !next.contains(&id(2)));
-        next.1.wait(Duration::from_secs(60));
+        let revoked = Revoked::default();
+        revoked.keep_in(dir.path().join("gone/revoked")).unwrap();
+        revoked.learn(&[id(1)].into_iter().collect());
+        revoked.1.wait(Duration::from_secs(60));
+        assert!(revoked.problem().unwrap().contains("gone/revoked"));
     }
 }

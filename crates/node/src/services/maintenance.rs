@@ -121,14 +121,9 @@ impl MaintenanceService for Maintenance {
         let caller = context.caller(&request)?;
         let is_admin = context.read(&caller, |state| Ok(context.is_admin(state, &caller)))?;
         let mut response = v1::CheckCertificatesResponse::default();
-        let problem = context
-            .tls
-            .as_ref()
-            .and_then(|it| it.credentials().problem());
-        response.revoked = context
-            .tls
-            .as_ref()
-            .map(|it| it.credentials().revoked().count());
+        let credentials = context.tls.as_ref().map(api::tls::Client::credentials);
+        let problem = credentials.and_then(|it| it.problem().or_else(|| it.revoked().problem()));
+        response.revoked = credentials.map(|it| it.revoked().count());
         (response.problem, response.callers) = (problem.unwrap_or_default(), places.callers());
         context.replica.with_state(|state| {
             response.callers.retain(|it| {
