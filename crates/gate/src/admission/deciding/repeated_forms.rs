@@ -3,8 +3,9 @@
 //! The browser then drops its first request, but a gate can't rely on noticing that in time. The
 //! answer to a form therefore brings a receipt, and the next form to that address must show it.
 //!
-//! The gate watches only the forms that it has made its users impatient about: those that come
-//! late, that its page has kept, or that its banner has asked for. Others pass as without a gate.
+//! The gate watches a form only if it has given the user a reason to hurry. The form then comes
+//! late, or the gate's page has kept it, or the banner has asked for it. Other forms pass as without
+//! a gate.
 
 use std::hash::{Hash as _, Hasher as _};
 use std::time::Duration;
@@ -102,16 +103,12 @@ impl Admission {
             Question::Decide { .. } => (true, ASKS_AGAIN_WITHIN),
             _ => (false, Duration::ZERO),
         };
-        let missed = |last| recently_missed(last, wanted, pause);
         let former = sender.filter(|&it| it != id);
         let of_former = former.and_then(|it| self.receipts.get(self.receipt_key(it, wanted)));
-        let verdict = match missed(of_former) {
+        let verdict = match recently_missed(of_former, wanted, pause) {
             Some(receipt) => Err(receipt),
             None if !is_watched => Ok(None),
-            // Under one lock, because two taps may come at once.
-            None => self.receipts.update(self.receipt_key(id, wanted), |last| {
-                missed(*last).map_or_else(|| Ok(goes_on.then(|| issue(last, wanted))), Err)
-            }),
+            None => self.check_receipt(id, wanted, pause, goes_on),
         };
         if verdict.is_err() {
             *reply = Decision::from(Answer::from(UserStatus::new(State::TooMany))).into();
@@ -119,7 +116,7 @@ impl Admission {
         reply.receipt = verdict.unwrap_or_else(Some);
     }
 
-    /// Like [`Admission::pass_once`], for a user whom a library names. `is_hurried` says that their
+    /// Watches the form of a user whose name a library has given. `is_hurried` says that their
     /// session is ending or over. Returns the receipt of a form that the gate watches.
     ///
     /// # Errors
@@ -134,13 +131,24 @@ impl Admission {
             return Ok(None);
         }
         let is_watched = is_hurried || wanted.history.was_kept;
-        let key = self.receipt_key(key.number(), wanted);
-        self.receipts.update(key, |last| {
-            match recently_missed(*last, wanted, Duration::ZERO) {
+        self.check_receipt(key.number(), wanted, Duration::ZERO, is_watched)
+    }
+
+    /// Refuses a form that lacks the last receipt for its address. Otherwise issues the next receipt,
+    /// if the form `needs_one`. Both steps share one lock, because two taps may come at once.
+    fn check_receipt(
+        &self,
+        sender: u64,
+        wanted: &PortalRequest,
+        pause: Duration,
+        needs_one: bool,
+    ) -> Result<Option<u64>, u64> {
+        let key = self.receipt_key(sender, wanted);
+        self.receipts
+            .update(key, |last| match recently_missed(*last, wanted, pause) {
                 Some(receipt) => Err(receipt),
-                None => Ok(is_watched.then(|| issue(last, wanted))),
-            }
-        })
+                None => Ok(needs_one.then(|| issue(last, wanted))),
+            })
     }
 
     fn receipt_key(&self, id: u64, wanted: &PortalRequest) -> u128 {
