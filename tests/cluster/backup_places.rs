@@ -43,7 +43,7 @@ async fn backup_refuses_a_file_in_a_data_directory() {
     let file = data.join("ent.backup");
     let redirected = File::create(&file).unwrap();
     let ran = Ran::from(backup(&data, "-").stdout(redirected).output().unwrap());
-    assert!(ran.failed(2).contains("expected a file outside"));
+    assert!(ran.failed(1).contains("where it would be lost"));
     preau(&["backup", file.to_str().unwrap(), "--inspect"]).ok();
 }
 

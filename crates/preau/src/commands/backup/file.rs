@@ -51,8 +51,16 @@ pub fn print(bytes: &[u8]) -> Result<(), Failure> {
     // Unlike for a table, a reader that has gone is a failure.
     written.map_err(|error| Failure::operation(format!("can't write to stdout: {error}")))?;
     // Afterwards, because the shell has already emptied a file that may have had the last backup.
-    let file = fs::canonicalize("/dev/stdout").ok();
-    file.map_or(Ok(()), |it| check_place(&it))
+    let file = fs::canonicalize("/dev/stdout").unwrap_or_default();
+    let Some(dir) = data_dirs::around(dir_of(&file)).filter(|_| file.is_file()) else {
+        return Ok(());
+    };
+    Err(Failure::operation(format!(
+        "the backup is in {}, where it would be lost with the data in {}",
+        file.display(),
+        dir.display()
+    ))
+    .hint("Move it elsewhere, and redirect the next one there."))
 }
 
 /// Refuses a file that would go with the data that it is to bring back.
