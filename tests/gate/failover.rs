@@ -1,6 +1,7 @@
 //! A region gets over the loss of gates without an operator.
 //!
-//! HAProxy only asks the gates, so that WebSockets outlast them. They have the shipped lease and settings, and the portal is full.
+//! The gates have the shipped lease and settings, and the portal is full. HAProxy only asks them, so
+//! that the portal can count users whose WebSockets survive a gate.
 //! `--no-capture` prints what the portal has counted for each fault.
 
 use std::time::{Duration, Instant};

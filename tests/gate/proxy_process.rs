@@ -1,5 +1,5 @@
-//! Real proxies as child processes. Those of `deploy` pass every request through the gate. Those of
-//! the folder `asking` are the files of release 0.7.0, which only ask the gate.
+//! Real proxies as child processes. The files in `deploy` pass every request through the gate. The
+//! folder `asking` has the files of release 0.7.0, which only ask the gate.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

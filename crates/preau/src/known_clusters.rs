@@ -190,7 +190,7 @@ impl Known {
         )
     }
 
-    /// Whether the cluster still has a leader. Each node is asked, because another cluster may
+    /// Whether the cluster still has a leader. This asks each node, because another cluster may
     /// have taken some of the addresses.
     async fn answers(&self) -> bool {
         let (usual, longest) = ANSWER_WITHIN;

@@ -166,7 +166,7 @@ impl Gate {
         let idle_end_s = record.seen_s.saturating_add(idle_s);
         let own = queue.find_seated(id).map(|at| &queue.users[at]);
         let (end_s, end) = match own.map(|it| queue.limits.ends(it)) {
-            // An heir continues only the sessions that its copy has.
+            // A successor continues only the sessions that its replica has.
             Some(end_s) if queue.readers.all_have(id) => (end_s, lease_end),
             Some(end_s) => (end_s, lease_end.min(uncopied_end)),
             None => (NONE, Duration::from_millis(self.copies.until_ms(id))),

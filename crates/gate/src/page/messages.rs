@@ -22,7 +22,7 @@ pub enum Submission {
     /// script would make another site's form look like one of the portal's own.
     KeptFromElsewhere,
     /// The browser keeps it, and the portal may have it. The user checks, and has a button.
-    /// That shows the gate this receipt, which the browser has missed.
+    /// The button shows the gate this receipt, which the browser has missed.
     KeptInDoubt(Option<u64>),
     /// The portal has answered it, and the user has reloaded that answer. They have a button.
     KeptAfterAnswer,

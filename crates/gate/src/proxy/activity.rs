@@ -90,7 +90,7 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
     let is_of_script = wanted.kind == RequestKind::Other && wanted.is_read;
     (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
-        // An heir may get the slot of a gate that is out of service, long before the next look.
+        // A successor may get the slot of a gate that is out of service, long before the next look.
         let pause = || timeout(interval(&room), room.region.out_of_service.notified());
         while let Some(woken) = done.run_until_cancelled(pause()).await {
             if woken.is_ok() && !matches!(basis, Basis::Bypass) {

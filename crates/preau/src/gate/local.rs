@@ -157,7 +157,7 @@ fn spawn(dir: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Returns those of this process's variables that are meant for the gate.
+/// Returns the variables of this process that the gate needs.
 fn own_variables() -> impl Iterator<Item = (OsString, OsString)> {
     let flags = <Args as clap::Args>::augment_args(clap::Command::new("attach"));
     std::env::vars_os().filter(move |(name, _)| {

@@ -67,7 +67,7 @@ pub fn allow_script(headers: &mut HeaderMap, host: &str) -> Tag {
     needs.tag()
 }
 
-/// What the script needs of one page's policies.
+/// The additions that the script needs in one page's policies.
 struct Needs<'a> {
     host: Option<&'a str>,
     /// The portal's own nonce, which the tag shares.

@@ -18,7 +18,7 @@ pub struct NewPools<'a> {
 }
 
 impl<'a> NewPools<'a> {
-    /// Compares a file with the cluster, and with those that this account has used before.
+    /// Compares a file with the cluster, and with the clusters that this account has used before.
     pub async fn find(
         (file, live): (&'a Budget, &Live),
         known: &KnownClusters,
