@@ -101,15 +101,15 @@ impl Failure {
 
     /// Prints the error to stderr and returns its exit code.
     pub fn report(&self) -> ExitCode {
-        self.report_with(|text| eprint!("{text}"))
+        ExitCode::from(self.report_with(|text| eprint!("{text}")))
     }
 
     /// Like [`Failure::report`], but hands the text to `print`.
-    pub fn report_with(&self, print: impl FnOnce(&str)) -> ExitCode {
+    pub fn report_with(&self, print: impl FnOnce(&str)) -> u8 {
         if self.kind != Kind::OutputClosed {
             print(&format!("error: {self}\n"));
         }
-        ExitCode::from(self.kind as u8)
+        self.kind as u8
     }
 }
 

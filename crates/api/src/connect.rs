@@ -1,21 +1,16 @@
-//! Connects to a node, over the machine's network or a simulated one.
+//! Connects to a node.
 
 use std::fmt::Debug;
-use std::future::Future;
-use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::transport::{Endpoint, Uri};
-use tower::Service as _;
 
 pub use crate::connection::{CLUSTER_NAME, COMMENT, Connection, NAME, Statement, cluster_name};
-use crate::resolve;
+use crate::net::{Dialler, Dialling, Stream};
 pub use crate::write_buffer::WriteBuffer;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -24,15 +19,7 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 /// an outage the kernel would repeat it only after seconds.
 const DIAL_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// A two-way byte stream.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for T {}
-
-/// Future of a connection attempt.
-pub type Dialling = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
-
-/// Opens connections over another network than the machine's, such as a simulated one.
+/// Opens a connector's connections in place of the process's network, for a test's mock nodes.
 pub trait Dial: Debug + Send + Sync + 'static {
     /// Connects to `address`, which is `host:port`.
     fn dial(&self, address: String) -> Dialling;
@@ -43,7 +30,7 @@ pub trait Dial: Debug + Send + Sync + 'static {
 pub struct Connector {
     /// Secures the connections. `None`: they are not encrypted.
     pub tls: Option<crate::tls::Client>,
-    /// A network to use instead of the machine's, such as a simulated one.
+    /// Replaces the process's network.
     pub dial: Option<Arc<dyn Dial>>,
     /// Metadata of each call.
     pub statement: Statement,
@@ -66,7 +53,7 @@ impl Connector {
                 let address = uri.authority().map_or(String::new(), ToString::to_string);
                 dial.dial(address).await?
             }
-            None => Box::new(resolve::connector().call(uri).await?.into_inner()),
+            None => Box::new(Dialler::default().dial(uri).await?),
         })
     }
 

@@ -21,6 +21,7 @@ mod lesson;
 pub mod listen;
 mod live;
 mod names;
+pub mod net;
 mod option;
 mod pass;
 mod queue;

@@ -12,7 +12,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::dns::Name;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -135,15 +134,7 @@ pub(crate) async fn resolve(host: &str) -> io::Result<Vec<SocketAddr>> {
 
 /// Looks up names for hyper.
 #[derive(Debug, Clone, Copy)]
-pub struct Resolver;
-
-/// Returns a connector for TCP that takes URLs of any scheme.
-pub fn connector() -> HttpConnector<Resolver> {
-    let mut connector = HttpConnector::new_with_resolver(Resolver);
-    connector.enforce_http(false);
-    connector.set_nodelay(true);
-    connector
-}
+pub(crate) struct Resolver;
 
 impl tower::Service<Name> for Resolver {
     type Response = std::vec::IntoIter<SocketAddr>;

@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::net::Listener;
 use api::tls::{EXPIRED, NOT_VALID_YET};
 use api::{listen, resolve};
 use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
 use futures_util::future::BoxFuture;
-use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -139,7 +139,9 @@ impl Gate {
         let (public, listen) = bind_unless_private("listen", config.listen)?;
         let (private, admin) = bind_unless_private("admin", config.admin)?;
         let envoy = match config.ext_authz {
-            Some(address) => Some(bind("ext_authz", address)?),
+            Some(address) => {
+                Some(listen::bind(address).map_err(cannot_listen("ext_authz", address))?)
+            }
             None => None,
         };
         let for_portals = match &config.session_api {
@@ -153,11 +155,7 @@ impl Gate {
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
 
-        let workers = Workers::start().map_err(|why| StartError::Listen {
-            field: "listen",
-            address: listen,
-            why,
-        })?;
+        let workers = Workers::start().map_err(cannot_listen("listen", listen))?;
         let admission = Arc::clone(&room.admission);
         let lag = workers.clone().watch_lag(move |it| admission.note_lag(it));
         tasks.spawn_endless("the watch on the workers", lag);
@@ -479,10 +477,17 @@ impl Parts {
     }
 }
 
-fn bind(field: &'static str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {
-    listen::bind(address).map_err(|why| StartError::Listen {
+fn bind(field: &'static str, address: SocketAddr) -> Result<(Listener, SocketAddr), StartError> {
+    Listener::bind(address).map_err(cannot_listen(field, address))
+}
+
+fn cannot_listen(
+    field: &'static str,
+    address: SocketAddr,
+) -> impl FnOnce(std::io::Error) -> StartError {
+    move |why| StartError::Listen {
         field,
         address,
         why,
-    })
+    }
 }

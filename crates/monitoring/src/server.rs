@@ -10,6 +10,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::net::{Listener, Socket};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
@@ -19,7 +20,6 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use prometheus_client::encoding::prometheus_text;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
@@ -52,7 +52,7 @@ pub trait Process: Send + Sync + 'static {
 }
 
 /// Serves until it is dropped.
-pub async fn serve(listener: TcpListener, process: impl Process) {
+pub async fn serve(mut listener: Listener, process: impl Process) {
     let pages = Arc::new(Pages {
         process,
         metrics: Arc::default(),
@@ -93,7 +93,7 @@ struct Scrape {
 
 impl<P: Process> Pages<P> {
     /// Answers the request of a connection.
-    async fn answer(self: Arc<Self>, stream: TcpStream) {
+    async fn answer(self: Arc<Self>, stream: Socket) {
         let service = service_fn(|request: Request<Incoming>| {
             let pages = Arc::clone(&self);
             async move { Ok::<_, Infallible>(pages.page(request.method(), request.uri().path()).await) }
@@ -165,6 +165,7 @@ mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpStream;
 
     use super::*;
 
@@ -183,8 +184,8 @@ mod tests {
     }
 
     async fn start() -> (SocketAddr, Arc<AtomicU64>) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, reads) = (listener.local_addr().unwrap(), Arc::default());
+        let (listener, address) = Listener::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let reads = Arc::default();
         tokio::spawn(serve(listener, Counter(Arc::clone(&reads))));
         (address, reads)
     }

@@ -39,11 +39,8 @@ impl Forecasts {
 }
 
 /// Makes forecasts as long as the node runs. The `history` keeps the pools' past days.
-pub(crate) async fn make_forecasts(replica: Replica, history: Option<Arc<History>>) {
-    let mut pasts = match &history {
-        Some(history) => history.past_days().await,
-        None => BTreeMap::new(),
-    };
+pub(crate) async fn make_forecasts(replica: Replica, history: Arc<History>) {
+    let mut pasts = history.past_days().await;
     let (mut saved, mut saving) = (Instant::now(), JoinSet::new());
     loop {
         let began = Instant::now();
@@ -62,8 +59,8 @@ pub(crate) async fn make_forecasts(replica: Replica, history: Option<Arc<History
         replica.forecasts().replace(pools);
         // Forecasts go on while the history's disk hangs.
         saving.try_join_next();
-        let is_due = saving.is_empty() && saved.elapsed() >= SAVE_EVERY;
-        if let Some(history) = history.clone().filter(|_| is_due) {
+        if saving.is_empty() && saved.elapsed() >= SAVE_EVERY {
+            let history = Arc::clone(&history);
             let pasts = pasts.clone();
             saving.spawn(async move { history.save_past_days(pasts).await });
             saved = Instant::now();

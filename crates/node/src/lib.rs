@@ -27,5 +27,5 @@ pub use crate::config::{
 pub use api::tls::TlsError;
 pub use history::frame as history_frame;
 pub use metrics::descriptions as metric_descriptions;
-pub use node::{Machine, Node, StartError, check, warning};
+pub use node::{Node, StartError, check, warning};
 pub use raft::{Applied, Continued, LastNodeError, Stored, continue_alone};

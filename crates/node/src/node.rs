@@ -4,21 +4,18 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::connect::{self, Connector, Dial};
+use api::connect::Connector;
+use api::net::Listener;
 use api::tls::{Credentials, ServerName, TlsError};
-use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use futures_util::stream::BoxStream;
 use store::Storage;
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::access::Identity;
 use crate::calendar::apply_calendars;
 use crate::config::{Config, ConfigError};
-use crate::connections::{self, Accepted, Incoming, Places, Recognition};
+use crate::connections::{self, Incoming, Places, Recognition};
 use crate::forecasts::make_forecasts;
 use crate::health::Health;
 use crate::history::{self, History};
@@ -57,16 +54,6 @@ pub enum StartError {
     Data(#[from] ReplicaError),
 }
 
-/// A simulated machine: its disk and its network.
-pub struct Machine {
-    /// The disk.
-    pub store: Arc<dyn Storage>,
-    /// Connections to this node.
-    pub incoming: BoxStream<'static, Box<dyn connect::Stream>>,
-    /// Opens connections to other nodes.
-    pub dial: Arc<dyn Dial>,
-}
-
 /// A running node. It may belong to a cluster, or wait to join one.
 pub struct Node {
     address: SocketAddr,
@@ -91,16 +78,28 @@ impl Node {
     /// # Errors
     /// If the configuration, a certificate, the address or the data directory can't be used.
     pub async fn start(config: Config) -> Result<Self, StartError> {
-        Self::boxed_start(config).await
+        Self::boxed_start(config, None).await
+    }
+
+    /// Like [`Node::start`], with the log and the snapshots on a simulated disk. The node's other
+    /// files are in its data directory, which must exist.
+    ///
+    /// # Errors
+    /// If the configuration, a certificate or the content of the disk can't be used.
+    pub async fn start_on(config: Config, disk: Arc<dyn Storage>) -> Result<Self, StartError> {
+        Self::boxed_start(config, Some(disk)).await
     }
 
     /// Compiles the future in this crate. Unboxed, each caller would compile all of its tasks.
     #[inline(never)]
-    fn boxed_start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::open(config))
+    fn boxed_start(
+        config: Config,
+        disk: Option<Disk>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open(config, disk))
     }
 
-    async fn open(config: Config) -> Result<Self, StartError> {
+    async fn open(config: Config, disk: Option<Disk>) -> Result<Self, StartError> {
         config.validate()?;
         let admins = config.admins()?;
         let (recognition, tls) = load(&config)?.unzip();
@@ -113,7 +112,10 @@ impl Node {
             None => None,
         };
         refuse_diverged(&config.data_dir)?;
-        let disk = Replica::open(&config).await?;
+        let disk = match disk {
+            Some(disk) => disk,
+            None => Replica::open(&config).await?,
+        };
         if let Some(tls) = &tls {
             let revoked = tls.credentials().revoked();
             revoked.keep_in(config.data_dir.join("revoked"))?;
@@ -123,17 +125,7 @@ impl Node {
             ..Connector::default()
         };
         let incoming = connections::incoming(listener, admins);
-        let history = Some(Arc::new(History::new(config.data_dir.join("history"))));
-        let mut node = Self::run(
-            config,
-            disk,
-            connector,
-            address,
-            incoming,
-            recognition,
-            history,
-        )
-        .await?;
+        let mut node = Self::run(config, disk, connector, address, incoming, recognition).await?;
         if let Some((listener, address)) = admin {
             node.admin = Some(address);
             let monitored = node.monitored.clone();
@@ -143,52 +135,6 @@ impl Node {
         Ok(node)
     }
 
-    /// Starts a node on another disk and network than the machine's.
-    ///
-    /// # Errors
-    /// If the configuration, a certificate or the content of the disk can't be used.
-    pub async fn start_on(config: Config, machine: Machine) -> Result<Self, StartError> {
-        Self::boxed_start_on(config, machine).await
-    }
-
-    /// Like [`Node::boxed_start`].
-    #[inline(never)]
-    fn boxed_start_on(
-        config: Config,
-        machine: Machine,
-    ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::open_on(config, machine))
-    }
-
-    async fn open_on(config: Config, machine: Machine) -> Result<Self, StartError> {
-        config.validate()?;
-        let (recognition, tls) = load(&config)?.unzip();
-        let connector = Connector {
-            tls,
-            dial: Some(machine.dial),
-            ..Connector::default()
-        };
-        let address = config.listen;
-        let incoming = Box::pin(machine.incoming.map(|stream| {
-            let identity = Identity::default();
-            Ok(Accepted {
-                stream,
-                identity,
-                account: None,
-            })
-        }));
-        Self::run(
-            config,
-            machine.store,
-            connector,
-            address,
-            incoming,
-            recognition,
-            None,
-        )
-        .await
-    }
-
     async fn run(
         config: Config,
         disk: Disk,
@@ -196,19 +142,18 @@ impl Node {
         address: SocketAddr,
         incoming: Incoming,
         recognition: Option<Recognition>,
-        history: Option<Arc<History>>,
     ) -> Result<Self, StartError> {
         let replica = Replica::start(disk, &config, connector.clone()).await?;
         let advertised = config.advertise.clone();
         let advertised = advertised.unwrap_or_else(|| address.to_string());
-        let data_dir = history.is_some().then(|| config.data_dir.clone());
+        let history = Arc::new(History::new(config.data_dir.join("history")));
         let version = config.max_cluster_version;
         let credentials = recognition.as_ref().map(|it| it.credentials.clone());
         let gossip = Gossip::new(
             replica.clone(),
             version,
             advertised.clone(),
-            data_dir,
+            config.data_dir.clone(),
             credentials,
         );
         let context = Context::new(
@@ -237,15 +182,13 @@ impl Node {
         background.spawn(stop.vital("the audit of leaders", record_leadership(replica.clone())));
         // Forecasts and history aren't worth a node: the same input would stop the others too.
         background.spawn(make_forecasts(replica.clone(), history.clone()));
-        if let Some(history) = history {
-            background.spawn(history::copy(replica.clone(), Arc::clone(&history)));
-            background.spawn(history::record(
-                replica.clone(),
-                history,
-                Arc::clone(&context.diagnosis),
-            ));
-            background.spawn(Arc::clone(&context.diagnosis).watch(replica.clone()));
-        }
+        background.spawn(history::copy(replica.clone(), Arc::clone(&history)));
+        background.spawn(history::record(
+            replica.clone(),
+            history,
+            Arc::clone(&context.diagnosis),
+        ));
+        background.spawn(Arc::clone(&context.diagnosis).watch(replica.clone()));
         if let Some(cluster) = config.new_cluster {
             let own = advertised.clone();
             background.spawn(async move { replica.members().form(&cluster, &own).await });
@@ -352,8 +295,8 @@ impl std::fmt::Debug for Node {
     }
 }
 
-fn bind(field: &'static str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {
-    api::listen::bind(address).map_err(|why| StartError::Listen {
+fn bind(field: &'static str, address: SocketAddr) -> Result<(Listener, SocketAddr), StartError> {
+    Listener::bind(address).map_err(|why| StartError::Listen {
         field,
         address,
         why,

@@ -2,6 +2,8 @@
 //!
 //! A command's own flags and help text are in the command's file.
 
+use std::ffi::OsString;
+
 use admin::failure::Failure;
 use admin::output::Output;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -105,59 +107,61 @@ enum Command {
 }
 
 impl Cli {
-    /// Reads the process's arguments.
-    pub fn read() -> Result<Self, clap::Error> {
+    /// Reads a command line, which begins with the program's name.
+    pub fn read(line: Vec<OsString>) -> Result<Self, clap::Error> {
         let mut command = help::grouped(Self::command(), &GROUPS);
-        let matches = command.try_get_matches_from_mut(std::env::args_os())?;
+        let matches = command.try_get_matches_from_mut(line)?;
         blank::refuse(&command, &matches)?;
         Self::from_arg_matches(&matches)
     }
 
     /// Runs the command.
-    pub fn run(&self) -> Result<(), Failure> {
+    pub async fn run(&self) -> Result<(), Failure> {
         let output = self.output;
         if self.command.is_confidential() {
             admin::output::private::stdout()?;
         }
-        match &self.command {
-            Command::Dev(args) => block_on(dev::run(args, output)),
-            Command::Run(args) => block_on(run::run(args, output)),
-            Command::Serve(args) => block_on(serve::run(args)),
-            Command::Gate(args) => block_on(gate::run(args, output)),
-            Command::Config(args) => config_check::run(args, output),
-            Command::Init(args) => block_on(init::run(args, output)),
-            Command::Member(args) => block_on(member::run(args, output)),
-            Command::Leader(args) => block_on(leader::run(args, output)),
-            Command::Status(args) => block_on(status::run(args, output)),
-            Command::Doctor(args) => block_on(doctor::run(args, output)),
-            Command::Watch(args) => block_on(watch::run(args, output)),
-            Command::Console(args) => block_on(console::run(args, output)),
-            Command::Apply(args) => block_on(apply::run(args, output)),
-            Command::Budget(args) => block_on(budget::run(args, output)),
-            Command::Export(args) => block_on(export::run(args, output)),
-            Command::Backup(args) => block_on(backup::run(args, output)),
-            Command::Restore(args) => block_on(restore::run(args, output)),
-            Command::Recover(args) => block_on(recover::run(args, output)),
-            Command::Migrate(args) => block_on(migrate::run(args, output)),
-            Command::Pool(args) => block_on(pool::run(args, output)),
-            Command::Region(args) => block_on(region::run(args, output)),
-            Command::Host(args) => block_on(host::run(args, output)),
-            Command::Booking(args) => block_on(booking::run(args, output)),
-            Command::Plan(args) => block_on(plan::run(args, output)),
-            Command::Holder(args) => block_on(holder::run(args, output)),
-            Command::Lease(args) => block_on(lease::run(args, output)),
-            Command::Cert(args) => block_on(cert::run(args, output)),
-            Command::Access(args) => block_on(access::run(args, output)),
-            Command::Pass(args) => block_on(pass::run(args, output)),
-            Command::Audit(args) => block_on(audit::run(args, output)),
-            Command::Key(args) => key::run(args, output),
-            Command::Ticket(args) => block_on(ticket::run(args, output)),
-            Command::Report(args) => block_on(report::run(args, output)),
-            Command::Replay(args) => replay::run(args, output),
-            Command::Bench(args) => block_on(bench::run(args, output)),
-            Command::Completion(args) => completion::run(args, &mut Self::command()),
-            Command::Manual(args) => manual::run(args, Self::command()),
-        }
+        // Boxed, or this future would be as large as the largest command's.
+        let command: LocalBoxFuture<'_, _> = match &self.command {
+            Command::Dev(args) => Box::pin(dev::run(args, output)),
+            Command::Run(args) => Box::pin(run::run(args, output)),
+            Command::Serve(args) => Box::pin(serve::run(args)),
+            Command::Gate(args) => Box::pin(gate::run(args, output)),
+            Command::Config(args) => return config_check::run(args, output),
+            Command::Init(args) => Box::pin(init::run(args, output)),
+            Command::Member(args) => Box::pin(member::run(args, output)),
+            Command::Leader(args) => Box::pin(leader::run(args, output)),
+            Command::Status(args) => Box::pin(status::run(args, output)),
+            Command::Doctor(args) => Box::pin(doctor::run(args, output)),
+            Command::Watch(args) => Box::pin(watch::run(args, output)),
+            Command::Console(args) => Box::pin(console::run(args, output)),
+            Command::Apply(args) => Box::pin(apply::run(args, output)),
+            Command::Budget(args) => Box::pin(budget::run(args, output)),
+            Command::Export(args) => Box::pin(export::run(args, output)),
+            Command::Backup(args) => Box::pin(backup::run(args, output)),
+            Command::Restore(args) => Box::pin(restore::run(args, output)),
+            Command::Recover(args) => Box::pin(recover::run(args, output)),
+            Command::Migrate(args) => Box::pin(migrate::run(args, output)),
+            Command::Pool(args) => Box::pin(pool::run(args, output)),
+            Command::Region(args) => Box::pin(region::run(args, output)),
+            Command::Host(args) => Box::pin(host::run(args, output)),
+            Command::Booking(args) => Box::pin(booking::run(args, output)),
+            Command::Plan(args) => Box::pin(plan::run(args, output)),
+            Command::Holder(args) => Box::pin(holder::run(args, output)),
+            Command::Lease(args) => Box::pin(lease::run(args, output)),
+            Command::Cert(args) => Box::pin(cert::run(args, output)),
+            Command::Access(args) => Box::pin(access::run(args, output)),
+            Command::Pass(args) => Box::pin(pass::run(args, output)),
+            Command::Audit(args) => Box::pin(audit::run(args, output)),
+            Command::Key(args) => return key::run(args, output),
+            Command::Ticket(args) => Box::pin(ticket::run(args, output)),
+            Command::Report(args) => Box::pin(report::run(args, output)),
+            Command::Replay(args) => return replay::run(args, output),
+            Command::Bench(args) => Box::pin(bench::run(args, output)),
+            Command::Completion(args) => return completion::run(args, &mut Self::command()),
+            Command::Manual(args) => return manual::run(args, Self::command()),
+        };
+        command.await
     }
 }
 
@@ -178,20 +182,4 @@ impl Command {
                 | Self::Ticket(_)
         )
     }
-}
-
-fn block_on(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    // Boxed, so that all commands share one copy of the runtime's code.
-    block_on_boxed(Box::pin(command))
-}
-
-fn block_on_boxed(command: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .map_err(|e| Failure::operation(format!("can't start the async runtime: {e}")))?;
-    let result = runtime.block_on(command);
-    // A server that stops because a thread hangs would otherwise wait for that thread.
-    runtime.shutdown_timeout(std::time::Duration::from_secs(5));
-    result
 }

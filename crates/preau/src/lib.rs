@@ -38,24 +38,25 @@ mod signals;
 mod state_dir;
 pub mod test_support;
 
+use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;
+use std::time::Duration;
 
+use admin::failure::Failure;
 use clap::error::ErrorKind;
+
+use cli::Cli;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let cli = match cli::Cli::read() {
+    let cli = match Cli::read(std::env::args_os().collect()) {
         Ok(cli) => cli,
-        Err(error) => return refuse(&error),
+        Err(error) => return refuse(&error).into(),
     };
     // A panic must not take the end of the log with it.
-    match catch_unwind(AssertUnwindSafe(|| cli.run())) {
-        Ok(Ok(())) => {
-            log::finish("");
-            ExitCode::SUCCESS
-        }
-        Ok(Err(failure)) => failure.report_with(log::finish),
+    match catch_unwind(AssertUnwindSafe(|| block_on(&cli))) {
+        Ok(result) => finish(result).into(),
         Err(panic) => {
             log::finish("");
             resume_unwind(panic)
@@ -63,11 +64,39 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// Prints the help, or an error in the flags. Clap itself would repeat a value as it is.
-fn refuse(error: &clap::Error) -> ExitCode {
-    if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-        error.exit();
+/// Like [`main`], on the caller's runtime. The line begins with the program's name.
+pub async fn execute(line: Vec<OsString>) -> u8 {
+    match Cli::read(line) {
+        Ok(cli) => finish(cli.run().await),
+        Err(error) => refuse(&error),
     }
-    log::finish(&input::echo::message(&error.to_string()));
-    ExitCode::from(2)
+}
+
+fn block_on(cli: &Cli) -> Result<(), Failure> {
+    let runtime = tokio::runtime::Runtime::new()
+        .map_err(|e| Failure::operation(format!("can't start the async runtime: {e}")))?;
+    let result = runtime.block_on(cli.run());
+    // A server that stops because a thread hangs would otherwise wait for that thread.
+    runtime.shutdown_timeout(Duration::from_secs(5));
+    result
+}
+
+/// Prints the end of the log, and a failure. Returns the exit code.
+fn finish(result: Result<(), Failure>) -> u8 {
+    if let Err(failure) = result {
+        return failure.report_with(log::finish);
+    }
+    log::finish("");
+    0
+}
+
+/// Prints the help, or an error in the flags. Clap itself would repeat a value as it is.
+fn refuse(error: &clap::Error) -> u8 {
+    if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        // A closed stream is no reason to fail.
+        let _ = error.print();
+    } else {
+        log::finish(&input::echo::message(&error.to_string()));
+    }
+    if error.use_stderr() { 2 } else { 0 }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use api::connect::Connector;
 use api::tls::authority::{Authority, Subject};
 use api::tls::{Client, Files};
 use node::{DEFAULT_PEER_NAME, Tls};
@@ -36,7 +37,7 @@ impl Certificates {
         let issue = |machine: MachineId| {
             let subject = match machine {
                 FRONT_ENDS.. => Subject::caller(vec![caller(machine)], DAYS),
-                _ => Subject::node(DEFAULT_PEER_NAME, vec![format!("node-{machine}")], DAYS),
+                _ => Subject::node(DEFAULT_PEER_NAME, vec!["127.0.0.1".into()], DAYS),
             };
             let files = Files::in_dir(dir, &machine.to_string());
             let issued = authority.issue(&subject).map_err(std::io::Error::other)?;
@@ -66,8 +67,11 @@ impl Certificates {
         })
     }
 
-    /// Returns what a caller of the nodes secures its connections with.
-    pub fn of_caller(&self, machine: MachineId) -> Option<Client> {
-        self.0.callers.get(&machine).cloned()
+    /// Returns how a machine connects to nodes: with its own certificate.
+    pub fn connector(&self, machine: MachineId) -> Connector {
+        Connector {
+            tls: self.0.callers.get(&machine).cloned(),
+            ..Connector::default()
+        }
     }
 }

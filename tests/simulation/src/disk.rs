@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use api::v1;
@@ -87,6 +87,7 @@ pub struct Disk(Arc<Shared>);
 
 struct Shared {
     node_id: u64,
+    dir: PathBuf,
     trace: Trace,
     snapshots: Snapshots,
     inner: Mutex<Inner>,
@@ -115,6 +116,7 @@ impl Disk {
         std::fs::create_dir_all(dir)?;
         Ok(Self(Arc::new(Shared {
             node_id,
+            dir: dir.into(),
             trace,
             snapshots: Snapshots::open(dir)?,
             inner: Mutex::new(Inner {
@@ -127,6 +129,18 @@ impl Disk {
                 closed: false,
             }),
         })))
+    }
+
+    /// Returns the directory for the node's real files.
+    pub fn dir(&self) -> &Path {
+        &self.0.dir
+    }
+
+    /// Returns when the running flush ends.
+    pub fn due_ns(&self) -> Option<u64> {
+        let inner = lock(&self.0.inner);
+        let (due_ns, _) = inner.flushing?;
+        Some(due_ns.max(inner.speed.stuck_until_ns))
     }
 
     /// Sets how slow the disk is.

@@ -18,6 +18,7 @@ pub mod crowd;
 pub mod disk;
 pub mod distances;
 pub mod faults;
+mod files;
 pub mod front_end;
 pub mod gates;
 pub mod machine;

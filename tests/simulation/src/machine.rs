@@ -5,24 +5,44 @@ use std::cell::Cell;
 use std::future::Future;
 use std::time::Duration;
 
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
 use tokio::time::Instant;
 
+use crate::net::MachineId;
 use crate::system_calls;
 
 /// Machines have been up for a day before anything starts on them.
 const FIRST_UPTIME: Duration = Duration::from_secs(86_400);
 
-/// The start of a process, on its runtime's clock and on its machine's.
-type Began = (Instant, Duration);
+/// A process, and its start on its runtime's clock and on its machine's.
+#[derive(Clone, Copy)]
+struct Process {
+    machine: MachineId,
+    began: Instant,
+    uptime: Duration,
+}
 
 thread_local! {
-    static BEGAN: Cell<Option<Began>> = const { Cell::new(None) };
+    static RUNNING: Cell<Option<Process>> = const { Cell::new(None) };
+}
+
+impl Process {
+    fn run<R>(self, work: impl FnOnce() -> R) -> R {
+        let outer = RUNNING.replace(Some(self));
+        let result = work();
+        RUNNING.set(outer);
+        result
+    }
+}
+
+/// Returns the machine that is running now.
+pub fn running() -> Option<MachineId> {
+    RUNNING.get().map(|it| it.machine)
 }
 
 /// Returns the monotonic clock of the machine that is running now.
 pub fn clock() -> Duration {
-    let now = BEGAN.get().map(|(began, uptime)| uptime + began.elapsed());
+    let now = RUNNING.get().map(|it| it.uptime + it.began.elapsed());
     now.unwrap_or(FIRST_UPTIME)
 }
 
@@ -51,7 +71,8 @@ pub fn drift_ppm(random: &mut fastrand::Rng, widest_ppm: u32) -> i64 {
 
 /// A simulated machine.
 pub struct SimulatedMachine {
-    runtime: Option<(Runtime, Began)>,
+    id: MachineId,
+    runtime: Option<(LocalRuntime, Process)>,
     /// The machine's clock. It outlasts a process, because a lease file has times on it.
     uptime: Duration,
     /// How much faster than true time the machine's clock runs, in parts per million.
@@ -68,8 +89,9 @@ pub struct SimulatedMachine {
 
 impl SimulatedMachine {
     /// Creates a machine that is off.
-    pub fn new(drift_ppm: i64) -> Self {
+    pub fn new(id: MachineId, drift_ppm: i64) -> Self {
         Self {
+            id,
             runtime: None,
             uptime: FIRST_UPTIME,
             drift_ppm,
@@ -86,12 +108,12 @@ impl SimulatedMachine {
     }
 
     /// Starts a process on the machine.
-    pub fn start(&mut self, process: impl Future<Output = ()> + Send + 'static) {
+    pub fn start(&mut self, process: impl Future<Output = ()> + 'static) {
         let built = Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
             .event_interval(2)
-            .build();
+            .build_local(LocalOptions::default());
         let Ok(runtime) = built else {
             unreachable!("a runtime without I/O needs nothing of the system");
         };
@@ -99,16 +121,21 @@ impl SimulatedMachine {
             let _in = runtime.enter();
             Instant::now()
         };
-        runtime.spawn(process);
+        runtime.spawn_local(process);
         (self.owed_ns, self.paused_ns, self.paused_until_ns) = (0, 0, 0);
-        self.runtime = Some((runtime, (began, self.uptime)));
+        let process = Process {
+            machine: self.id,
+            began,
+            uptime: self.uptime,
+        };
+        self.runtime = Some((runtime, process));
     }
 
     /// Runs the machine for `true_ns` nanoseconds of true time.
     pub fn step(&mut self, true_ns: u64) {
         let local = (true_ns as i64 + true_ns as i64 * self.drift_ppm / 1_000_000) as u64;
         self.uptime += Duration::from_nanos(local);
-        let Some((runtime, began)) = &self.runtime else {
+        let Some((runtime, process)) = &self.runtime else {
             return;
         };
         if self.paused_until_ns > system_calls::now_ns() {
@@ -119,9 +146,8 @@ impl SimulatedMachine {
         let ms = self.owed_ns / 1_000_000;
         self.owed_ns -= ms * 1_000_000;
         let paused = Duration::from_millis(std::mem::take(&mut self.paused_ns) / 1_000_000);
-        BEGAN.set(Some(*began));
         system_calls::set_wall_ns(self.wall_ns);
-        runtime.block_on(async move {
+        let pass = async move {
             if !paused.is_zero() {
                 tokio::time::advance(paused).await;
             }
@@ -129,36 +155,34 @@ impl SimulatedMachine {
                 0 => tokio::task::yield_now().await,
                 ms => tokio::time::sleep(Duration::from_millis(ms)).await,
             }
-        });
-        BEGAN.set(None);
+        };
+        process.run(|| runtime.block_on(pass));
     }
 
     /// Calls a function with the machine's clock, unless the machine is off or paused.
     pub fn inspect<R>(&self, f: impl FnOnce() -> R) -> Option<R> {
-        let (runtime, began) = self.runtime.as_ref().filter(|_| self.paused_ns == 0)?;
+        let (runtime, process) = self.runtime.as_ref().filter(|_| self.paused_ns == 0)?;
         let _in = runtime.enter();
-        BEGAN.set(Some(*began));
-        let result = f();
-        BEGAN.set(None);
-        Some(result)
+        Some(process.run(f))
     }
 
-    /// Crashes the machine after `steps` more steps of its tasks.
+    /// Crashes the machine after `steps` more steps of its tasks. With none, a task of another
+    /// machine may call this.
     pub fn kill(&mut self, steps: u32) {
-        let Some((runtime, began)) = self.runtime.take() else {
+        let Some((runtime, process)) = self.runtime.take() else {
             return;
         };
-        BEGAN.set(Some(began));
         system_calls::set_wall_ns(self.wall_ns);
-        if self.paused_until_ns <= system_calls::now_ns() {
-            runtime.block_on(async move {
-                for _ in 0..steps {
-                    tokio::task::yield_now().await;
-                }
-            });
-        }
-        drop(runtime);
-        BEGAN.set(None);
+        process.run(|| {
+            if steps > 0 && self.paused_until_ns <= system_calls::now_ns() {
+                runtime.block_on(async move {
+                    for _ in 0..steps {
+                        tokio::task::yield_now().await;
+                    }
+                });
+            }
+            runtime.shutdown_background();
+        });
     }
 }
 
@@ -170,7 +194,7 @@ mod tests {
 
     #[test]
     fn the_clock_runs_on_through_a_crash() {
-        let mut machine = SimulatedMachine::new(10_000);
+        let mut machine = SimulatedMachine::new(1, 10_000);
         let (times, read) = mpsc::channel();
         for _ in 0..2 {
             let times = times.clone();

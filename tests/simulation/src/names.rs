@@ -1,6 +1,8 @@
 //! Numbers of all machines, and what follows from a number: the address, the pool, and the name that the machine's
 //! certificate would have.
 
+use std::net::{Ipv4Addr, SocketAddr};
+
 use node::DEFAULT_PEER_NAME;
 
 use crate::crowd;
@@ -36,9 +38,14 @@ pub fn pool(client: MachineId) -> &'static str {
     }
 }
 
+/// Returns the address on which a node listens.
+pub fn listen(node: MachineId) -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, 4_500 + node as u16).into()
+}
+
 /// Returns the address of a node.
 pub fn address(node: MachineId) -> String {
-    format!("node-{node}:4500")
+    listen(node).to_string()
 }
 
 /// Returns the name by which nodes know a machine that calls them.

@@ -4,19 +4,21 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use api::connect::{Connector, Dial, Dialling, Stream};
+use api::net::{Dialling, Incoming, Network, Stream};
 use bytes::{Buf as _, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 
-use crate::certificates::Certificates;
 use crate::distances::Distances;
 use crate::trace::Trace;
+use crate::{machine, system_calls};
 
 /// The number of a machine.
 pub type MachineId = u64;
@@ -26,9 +28,12 @@ const WINDOW: usize = 256 << 10;
 /// Delay before the first retransmission of lost bytes.
 const AGAIN_NS: u64 = 200_000_000;
 
-/// The network between all machines. Cheap to clone.
+/// The network between all machines. They share the address 127.0.0.1, and a port belongs to the
+/// machine that listens on it. Cheap to clone.
 #[derive(Clone)]
-pub struct Net(Arc<Mutex<Inner>>, Certificates);
+pub struct Net(Arc<Mutex<Inner>>);
+
+type Listener = mpsc::UnboundedSender<(Box<dyn Stream>, SocketAddr)>;
 
 /// Quality of the network from one machine to another.
 #[derive(Debug, Clone, Copy)]
@@ -41,11 +46,19 @@ pub struct Quality {
 
 struct Inner {
     random: fastrand::Rng,
-    now_ns: u64,
-    listeners: BTreeMap<String, (MachineId, mpsc::UnboundedSender<Box<dyn Stream>>)>,
-    pipes: Vec<Arc<Mutex<Pipe>>>,
+    listeners: BTreeMap<String, (MachineId, Listener)>,
+    /// The pipes that have a reader, by their numbers.
+    pipes: BTreeMap<u64, Arc<Mutex<Pipe>>>,
+    /// The numbers of those with pieces that have yet to arrive.
+    under_way: BTreeSet<u64>,
+    /// Number of pipes so far.
+    opened: u64,
     /// Directions that carry nothing, as (from, to).
     cut: BTreeSet<(MachineId, MachineId)>,
+    /// Like a firewall, these stop the connections that the first machine opens to the second.
+    blocked: BTreeSet<(MachineId, MachineId)>,
+    /// Further time that a direction takes.
+    delays_ns: BTreeMap<(MachineId, MachineId), u64>,
     /// Machines that went down without closing their connections. They don't answer at all, whereas other
     /// machines without a listener refuse connections.
     silent: BTreeSet<MachineId>,
@@ -58,6 +71,9 @@ struct Inner {
 
 /// One direction of a connection.
 struct Pipe {
+    number: u64,
+    /// The machines that have opened and accepted the connection.
+    call: (MachineId, MachineId),
     from: MachineId,
     to: MachineId,
     pieces: VecDeque<Piece>,
@@ -99,7 +115,69 @@ impl Inner {
     }
 
     fn link(&self, from: MachineId, to: MachineId) -> (u64, u32) {
-        self.distances.map_or((0, 0), |it| it.link(from, to))
+        let (way_ns, lost_permille) = self.distances.map_or((0, 0), |it| it.link(from, to));
+        let delay_ns = self.delays_ns.get(&(from, to)).unwrap_or(&0);
+        (way_ns + delay_ns, lost_permille)
+    }
+
+    fn is_cut(&self, pipe: &Pipe) -> bool {
+        self.cut.contains(&(pipe.from, pipe.to))
+            || self.blocked.contains(&pipe.call)
+            || self.silent.contains(&pipe.to)
+            || self.silent.contains(&pipe.from)
+    }
+
+    fn open(
+        &mut self,
+        call: (MachineId, MachineId),
+        (from, to): (MachineId, MachineId),
+    ) -> Arc<Mutex<Pipe>> {
+        self.opened += 1;
+        let pipe = Arc::new(Mutex::new(Pipe {
+            number: self.opened,
+            call,
+            from,
+            to,
+            pieces: VecDeque::new(),
+            bytes: 0,
+            arrived: 0,
+            reset: false,
+            unread: false,
+            reader: None,
+            writer: None,
+        }));
+        self.pipes.insert(self.opened, Arc::clone(&pipe));
+        pipe
+    }
+
+    /// Delivers the pieces of a pipe that are due. Returns whether others are still under way.
+    fn deliver(&mut self, pipe: &mut Pipe, now_ns: u64) -> bool {
+        let (from, to, is_cut) = (pipe.from, pipe.to, self.is_cut(pipe));
+        let (mut arrived, before) = (pipe.arrived, pipe.arrived);
+        while let Some(piece) = pipe.pieces.get_mut(arrived) {
+            if piece.due_ns > now_ns {
+                break;
+            }
+            if is_cut {
+                piece.held = true;
+                break;
+            }
+            if std::mem::take(&mut piece.held) {
+                self.trace.count("message held by a partition");
+                piece.due_ns = now_ns + self.random.u64(0..2 * AGAIN_NS);
+                continue;
+            }
+            self.trace.note(&[from, to, piece.bytes.len() as u64]);
+            self.trace.bytes(&piece.bytes);
+            arrived += 1;
+        }
+        pipe.arrived = arrived;
+        if arrived > before
+            && let Some(reader) = pipe.reader.take()
+        {
+            reader.wake();
+        }
+        arrived < pipe.pieces.len()
     }
 
     /// Returns when a piece that is sent now arrives.
@@ -115,7 +193,7 @@ impl Inner {
             late += again + 2 * way_ns;
             again *= 2;
         }
-        let due = self.now_ns + way_ns + late;
+        let due = system_calls::now_ns() + way_ns + late;
         let latest = self.latest.entry((from, to)).or_default();
         if due < *latest {
             self.trace.count("messages reordered");
@@ -129,14 +207,17 @@ impl Inner {
 }
 
 impl Net {
-    /// Creates a network without faults.
-    pub fn new(seed: u64, certificates: Certificates, trace: Trace) -> Self {
+    /// Creates a network without faults, which all connections of this process use from now on.
+    pub fn install(seed: u64, trace: Trace) -> Self {
         let inner = Inner {
             random: fastrand::Rng::with_seed(seed),
-            now_ns: 0,
             listeners: BTreeMap::new(),
-            pipes: Vec::new(),
+            pipes: BTreeMap::new(),
+            under_way: BTreeSet::new(),
+            opened: 0,
             cut: BTreeSet::new(),
+            blocked: BTreeSet::new(),
+            delays_ns: BTreeMap::new(),
             silent: BTreeSet::new(),
             quality: Quality {
                 slowest_ns: 2_000_000,
@@ -147,37 +228,9 @@ impl Net {
             latest: BTreeMap::new(),
             trace,
         };
-        Self(Arc::new(Mutex::new(inner)), certificates)
-    }
-
-    /// Listens on an address for a process on `machine`.
-    pub fn listen(
-        &self,
-        machine: MachineId,
-        address: &str,
-    ) -> mpsc::UnboundedReceiver<Box<dyn Stream>> {
-        let (sender, receiver) = mpsc::unbounded_channel();
-        let mut inner = lock(&self.0);
-        inner.silent.remove(&machine);
-        inner.listeners.insert(address.into(), (machine, sender));
-        receiver
-    }
-
-    /// Returns how processes on `machine` connect to nodes: with the machine's own certificate.
-    pub fn connector(&self, machine: MachineId) -> Connector {
-        Connector {
-            tls: self.1.of_caller(machine),
-            dial: Some(self.dialler(machine)),
-            ..Connector::default()
-        }
-    }
-
-    /// Returns the dialler for processes on `machine`.
-    pub fn dialler(&self, machine: MachineId) -> Arc<dyn Dial> {
-        Arc::new(Dialler {
-            net: self.clone(),
-            machine,
-        })
+        let net = Self(Arc::new(Mutex::new(inner)));
+        api::net::simulate(net.clone());
+        net
     }
 
     /// Closes all connections of a process that has ended. If `silent`, the other ends notice only when the
@@ -188,7 +241,7 @@ impl Net {
         if silent {
             inner.silent.insert(machine);
         }
-        for pipe in &inner.pipes {
+        for pipe in inner.pipes.values() {
             let mut pipe = lock(pipe);
             if pipe.from == machine || pipe.to == machine {
                 pipe.reset |= !silent;
@@ -211,11 +264,8 @@ impl Net {
     /// Returns the time that a connection takes to open.
     fn round_trip(&self, from: MachineId, address: &str) -> Duration {
         let inner = lock(&self.0);
-        let way_ns = inner
-            .listeners
-            .get(address)
-            .map_or(0, |it| inner.link(from, it.0).0);
-        Duration::from_nanos(2 * way_ns).max(Duration::from_millis(1))
+        let to = inner.listeners.get(address).map(|it| it.0);
+        Duration::from_nanos(to.map_or(0, |to| inner.link(from, to).0 + inner.link(to, from).0))
     }
 
     /// Cuts the direction from one machine to another.
@@ -223,64 +273,67 @@ impl Net {
         lock(&self.0).cut.insert((from, to));
     }
 
+    /// Stops the connections that one machine opens to another, in both directions.
+    pub fn block(&self, caller: MachineId, server: MachineId) {
+        lock(&self.0).blocked.insert((caller, server));
+    }
+
+    /// Makes the direction from one machine to another take longer.
+    pub fn delay(&self, from: MachineId, to: MachineId, delay: Duration) {
+        lock(&self.0)
+            .delays_ns
+            .insert((from, to), delay.as_nanos() as u64);
+    }
+
+    /// Sets the normal quality.
+    pub fn set_quality(&self, quality: Quality) {
+        lock(&self.0).quality = quality;
+    }
+
     /// Sets the quality from one machine to another.
     pub fn worsen(&self, from: MachineId, to: MachineId, quality: Quality) {
         lock(&self.0).bad.insert((from, to), quality);
     }
 
-    /// Removes all cuts and restores the normal quality.
+    /// Removes all cuts and delays, and restores the normal quality.
     pub fn mend(&self) {
         let mut inner = lock(&self.0);
         inner.cut.clear();
+        inner.blocked.clear();
+        inner.delays_ns.clear();
         inner.bad.clear();
+    }
+
+    /// Returns when the next piece of each pipe arrives, and at which machine. It leaves out those
+    /// that a cut holds back.
+    pub fn arrivals(&self) -> Vec<(u64, MachineId)> {
+        let inner = lock(&self.0);
+        let mut arrivals = Vec::new();
+        for number in &inner.under_way {
+            let pipe = lock(&inner.pipes[number]);
+            let piece = &pipe.pieces[pipe.arrived];
+            if !piece.held {
+                arrivals.push((piece.due_ns, pipe.to));
+            }
+        }
+        arrivals
     }
 
     /// Delivers the pieces that are due.
     pub fn step(&self, now_ns: u64) {
         let mut inner = lock(&self.0);
-        let inner = &mut *inner;
-        inner.now_ns = now_ns;
-        inner.pipes.retain(|pipe| {
-            let pipe = lock(pipe);
-            !(pipe.unread || pipe.reset && pipe.reader.is_none() && pipe.pieces.is_empty())
+        let mut under_way = std::mem::take(&mut inner.under_way);
+        under_way.retain(|number| {
+            let pipe = Arc::clone(&inner.pipes[number]);
+            inner.deliver(&mut lock(&pipe), now_ns)
         });
-        for pipe in &inner.pipes {
-            let mut pipe = lock(pipe);
-            let (from, to) = (pipe.from, pipe.to);
-            let cut = inner.cut.contains(&(pipe.from, pipe.to))
-                || inner.silent.contains(&pipe.to)
-                || inner.silent.contains(&pipe.from);
-            let (mut arrived, before) = (pipe.arrived, pipe.arrived);
-            while let Some(piece) = pipe.pieces.get_mut(arrived) {
-                if piece.due_ns > now_ns {
-                    break;
-                }
-                if cut {
-                    piece.held = true;
-                    break;
-                }
-                if std::mem::take(&mut piece.held) {
-                    inner.trace.count("message held by a partition");
-                    piece.due_ns = now_ns + inner.random.u64(0..2 * AGAIN_NS);
-                    continue;
-                }
-                inner.trace.note(&[from, to, piece.bytes.len() as u64]);
-                inner.trace.bytes(&piece.bytes);
-                arrived += 1;
-            }
-            pipe.arrived = arrived;
-            if arrived > before
-                && let Some(reader) = pipe.reader.take()
-            {
-                reader.wake();
-            }
-        }
+        inner.under_way = under_way;
     }
 
     /// Opens a connection. Returns `None` if the other machine doesn't answer.
     fn connect(&self, from: MachineId, address: &str) -> io::Result<Option<End>> {
         let mut inner = lock(&self.0);
-        let Some((to, _)) = inner.listeners.get(address) else {
+        let Some((to, listener)) = inner.listeners.get(address).cloned() else {
             let silent = !inner.silent.is_empty();
             return if silent {
                 Ok(None)
@@ -288,62 +341,55 @@ impl Net {
                 Err(io::ErrorKind::ConnectionRefused.into())
             };
         };
-        let to = *to;
-        if inner.cut.contains(&(from, to)) || inner.cut.contains(&(to, from)) {
+        let call = (from, to);
+        if inner.cut.contains(&call)
+            || inner.cut.contains(&(to, from))
+            || inner.blocked.contains(&call)
+        {
             return Ok(None);
         }
-        let pipe = |from, to| {
-            Arc::new(Mutex::new(Pipe {
-                from,
-                to,
-                pieces: VecDeque::new(),
-                bytes: 0,
-                arrived: 0,
-                reset: false,
-                unread: false,
-                reader: None,
-                writer: None,
-            }))
-        };
-        let (there, back) = (pipe(from, to), pipe(to, from));
-        inner.pipes.extend([there.clone(), back.clone()]);
+        let (there, back) = (inner.open(call, (from, to)), inner.open(call, (to, from)));
+        // An end takes the lock when it is dropped.
+        drop(inner);
         let end = |read: &Arc<Mutex<Pipe>>, write: &Arc<Mutex<Pipe>>| End {
             net: self.clone(),
             read: read.clone(),
             write: write.clone(),
         };
-        let theirs: Box<dyn Stream> = Box::new(end(&there, &back));
-        let sent = inner.listeners.get(address).map(|(_, to)| to.send(theirs));
-        drop(inner);
-        match sent {
-            Some(Ok(())) => Ok(Some(end(&back, &there))),
-            // The listener is gone. This drops both ends of the connection.
-            _ => Err(io::ErrorKind::ConnectionRefused.into()),
+        let (own, theirs) = (end(&back, &there), end(&there, &back));
+        let caller = SocketAddr::from((Ipv4Addr::LOCALHOST, from as u16));
+        match listener.send((Box::new(theirs), caller)) {
+            Ok(()) => Ok(Some(own)),
+            Err(_) => Err(io::ErrorKind::ConnectionRefused.into()),
         }
     }
 }
 
-struct Dialler {
-    net: Net,
-    machine: MachineId,
-}
-
-impl std::fmt::Debug for Dialler {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "the way out of machine {}", self.machine)
+impl Network for Net {
+    fn listen(&self, address: SocketAddr) -> Incoming {
+        let machine = machine::running().expect("only a machine listens");
+        let (sender, receiver) = mpsc::unbounded_channel();
+        lock(&self.0)
+            .listeners
+            .insert(address.to_string(), (machine, sender));
+        receiver
     }
-}
 
-impl Dial for Dialler {
     fn dial(&self, address: String) -> Dialling {
-        let (net, machine) = (self.net.clone(), self.machine);
+        let machine = machine::running().expect("only a machine dials");
+        let net = self.clone();
         Box::pin(async move {
             loop {
-                tokio::time::sleep(net.round_trip(machine, &address)).await;
-                if let Some(end) = net.connect(machine, &address)? {
-                    return Ok(Box::new(end) as Box<dyn Stream>);
+                sleep(net.round_trip(machine, &address)).await;
+                match net.connect(machine, &address) {
+                    Ok(Some(end)) => return Ok(Box::new(end) as Box<dyn Stream>),
+                    Ok(None) => sleep(Duration::from_nanos(AGAIN_NS)).await,
+                    Err(refusal) => {
+                        // Otherwise time would stand still for a caller that tries again at once.
+                        sleep(Duration::from_millis(1)).await;
+                        return Err(refusal);
+                    }
                 }
-                tokio::time::sleep(Duration::from_millis(200)).await;
             }
         })
     }
@@ -400,6 +446,10 @@ impl End {
     fn send(&self, bytes: Bytes) {
         let mut inner = lock(&self.net.0);
         let mut pipe = lock(&self.write);
+        if pipe.unread {
+            return;
+        }
+        inner.under_way.insert(pipe.number);
         let due_ns = inner.due_ns(pipe.from, pipe.to);
         let after = pipe.pieces.back().map_or(0, |last| last.due_ns);
         pipe.bytes += bytes.len();
@@ -446,7 +496,10 @@ impl AsyncWrite for End {
 impl Drop for End {
     fn drop(&mut self) {
         self.send(Bytes::new());
+        let mut inner = lock(&self.net.0);
         let mut read = lock(&self.read);
+        inner.pipes.remove(&read.number);
+        inner.under_way.remove(&read.number);
         read.unread = true;
         read.wake();
     }

@@ -9,10 +9,11 @@ use api::v1::cluster_service_client::ClusterServiceClient;
 use check::history::{Answer, Change};
 use client::{Nodes, Options};
 
+use crate::certificates::Certificates;
 use crate::crowd::{self, Crowd};
 use crate::front_end;
 use crate::names::{self, OPERATOR, address, caller};
-use crate::net::{MachineId, Net};
+use crate::net::MachineId;
 use crate::roles;
 use crate::run::Phase;
 use crate::single_calls::{self, ATTEMPTS, SingleCallClient};
@@ -32,7 +33,7 @@ pub struct Operator {
     client: SingleCallClient,
     addresses: Vec<String>,
     nodes: Option<Nodes>,
-    net: Net,
+    certificates: Certificates,
     founders: u64,
     /// The client whose role the operator has taken away.
     suspended: Option<MachineId>,
@@ -64,18 +65,18 @@ impl Operator {
         founders: u64,
         drift_ppm: u32,
         crowd: Crowd,
-        net: Net,
+        certificates: Certificates,
         trace: Trace,
     ) -> Self {
         let options = Options {
-            connector: net.connector(OPERATOR),
+            connector: certificates.connector(OPERATOR),
             ..Options::default()
         };
         Self {
             client,
             nodes: Nodes::with(&addresses, options).ok(),
             addresses,
-            net,
+            certificates,
             founders,
             suspended: None,
             drift_ppm,
@@ -343,7 +344,7 @@ impl Operator {
         self.suspended = Some(client);
         if self.change_role(client, roles::revoke(client)).await {
             self.trace.count("role taken away");
-            roles::test_refusals(&self.net, client, &self.addresses, &self.trace).await;
+            roles::test_refusals(&self.certificates, client, &self.addresses, &self.trace).await;
         }
     }
 

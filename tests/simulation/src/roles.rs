@@ -10,8 +10,9 @@ use client::{Nodes, Options};
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status};
 
+use crate::certificates::Certificates;
 use crate::names::{OPERATOR, SINGLE_CALL_CLIENTS, caller, pool};
-use crate::net::{MachineId, Net};
+use crate::net::MachineId;
 use crate::trace::Trace;
 
 /// Timeout of one call.
@@ -47,9 +48,14 @@ pub fn revoke(client: MachineId) -> v1::Edit {
 }
 
 /// Makes calls in the name of a client whose role was taken away, and reports a failure if a node answers one.
-pub async fn test_refusals(net: &Net, client: MachineId, addresses: &[String], trace: &Trace) {
+pub async fn test_refusals(
+    certificates: &Certificates,
+    client: MachineId,
+    addresses: &[String],
+    trace: &Trace,
+) {
     let options = Options {
-        connector: net.connector(client),
+        connector: certificates.connector(client),
         ..Options::default()
     };
     let Ok(nodes) = Nodes::with(addresses, options) else {

@@ -1,7 +1,6 @@
 //! One run: a cluster, its clients and its faults, all from one seed.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,9 +9,8 @@ use check::history::{
     Answer, Applied, Call, FORMAT, Leads, Listed, Moment, Operation, Record, Run, Stored,
 };
 use client::keys::Keys;
-use node::{Config, Machine, Node};
+use node::{Config, Node};
 use quota::State;
-use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use crate::certificates::Certificates;
 use crate::crowd::{self, Crowd};
@@ -22,7 +20,8 @@ use crate::faults::Faults;
 use crate::front_end::FrontEnd;
 use crate::machine::{SimulatedMachine, drift_ppm, widest_drift_ppm};
 use crate::names::{
-    FRONT_ENDS, OPERATOR, QUEUE_FRONT_ENDS, SINGLE_CALL_CLIENTS, address, caller, clients, pool,
+    FRONT_ENDS, OPERATOR, QUEUE_FRONT_ENDS, SINGLE_CALL_CLIENTS, address, caller, clients, listen,
+    pool,
 };
 use crate::net::Net;
 use crate::operator::Operator;
@@ -124,7 +123,7 @@ pub struct World {
 
 /// Puts this process under simulation.
 pub(crate) fn begin(seed: u64, verbose: bool) -> Trace {
-    text_file::errands::simulate(|job| job());
+    text_file::errands::simulate(crate::files::run);
     system_calls::simulate(seed);
     client::clock::simulate(crate::machine::clock);
     let trace = Trace::new(verbose);
@@ -223,7 +222,7 @@ impl World {
         let drift = widest_drift_ppm(seed);
         let founders = [3, 3, 5][random.usize(0..3)];
         let certificates = Certificates::issue(&dir.join("certificates"), 1..=founders + 2)?;
-        let net = Net::new(seed ^ 0x4e37, certificates.clone(), trace.clone());
+        let net = Net::install(seed ^ 0x4e37, trace.clone());
         let ids: Vec<u64> = (1..=founders).collect();
         trace.record(Record::Run(Run {
             format: FORMAT,
@@ -233,7 +232,7 @@ impl World {
         }));
         // Start two more nodes, which belong to no cluster yet.
         let members = (1..=founders + 2).map(|id| {
-            let mut machine = SimulatedMachine::new(drift_ppm(&mut random, drift));
+            let mut machine = SimulatedMachine::new(id, drift_ppm(&mut random, drift));
             machine.wall_ns = random.i64(-3_600..3_600) * S as i64;
             Ok(Member {
                 id,
@@ -250,7 +249,7 @@ impl World {
         let members = members.collect::<std::io::Result<Vec<_>>>()?;
         let machines = clients().chain([OPERATOR]).map(|id| ClientMachine {
             id,
-            machine: SimulatedMachine::new(drift_ppm(&mut random, drift)),
+            machine: SimulatedMachine::new(id, drift_ppm(&mut random, drift)),
             up_at_ns: if id == OPERATOR {
                 300 * MS
             } else {
@@ -435,22 +434,16 @@ impl World {
         let member = &mut self.members[at];
         let id = member.id;
         self.net.back(id);
-        let incoming = UnboundedReceiverStream::new(self.net.listen(id, &address(id)));
-        let mut config = Config::new(id, "unused", SocketAddr::from(([127, 0, 0, 1], 4_500)));
-        config.advertise = Some(address(id));
+        let mut config = Config::new(id, member.disk.dir(), listen(id));
         config.first_admin = Some(caller(OPERATOR));
         config.tls = self.certificates.of_node(id);
         config.raft.snapshot_every = 100;
         config.raft.keep_entries = self.random.u64(0..60);
-        let ground = Machine {
-            store: member.disk.open(),
-            incoming: Box::pin(incoming),
-            dial: self.net.dialler(id),
-        };
+        let disk = member.disk.open();
         let (slot, ended) = (member.node.clone(), member.ended.clone());
         member.seen = (0, 0);
         member.machine.start(async move {
-            match Node::start_on(config, ground).await {
+            match Node::start_on(config, disk).await {
                 Ok(node) => {
                     let stopped = node.stopped();
                     *lock(&slot) = Some(node);
@@ -472,7 +465,8 @@ impl World {
             (client.id, client.incarnation, client.machine.drift_ppm);
         let run_seed = self.seed;
         let seed = run_seed ^ (id << 16) ^ (incarnation << 32);
-        let (net, connector) = (self.net.clone(), self.net.connector(id));
+        let certificates = self.certificates.clone();
+        let connector = certificates.connector(id);
         let (client_addresses, client_connector, client_trace) =
             (addresses.clone(), connector.clone(), trace.clone());
         // Create the client on its own machine, because its connections spawn tasks there.
@@ -495,7 +489,15 @@ impl World {
             OPERATOR => client.machine.start(async move {
                 let drift = widest_drift_ppm(run_seed);
                 let client = new_client();
-                let operator = Operator::new(client, addresses, founders, drift, crowd, net, trace);
+                let operator = Operator::new(
+                    client,
+                    addresses,
+                    founders,
+                    drift,
+                    crowd,
+                    certificates,
+                    trace,
+                );
                 operator.run(phase).await;
             }),
             SINGLE_CALL_CLIENTS.. => client.machine.start(async move {
@@ -545,7 +547,7 @@ impl World {
                 seed: 0,
                 drift_ppm: 0,
                 addresses: Vec::new(),
-                connector: self.net.connector(client.id),
+                connector: self.certificates.connector(client.id),
                 trace: self.trace.clone(),
             };
             front_end.uses(0, 0, 0);

@@ -33,18 +33,21 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> io::Result<Outcome> {
     let capacity = [30, 100, 200, 600][(seed % 4) as usize];
     record_start(&trace, seed, capacity);
     let mut cluster = Cluster::new(0, dir, &trace)?;
-    let (set_up, net, history) = (
+    let (set_up, certificates, history) = (
         cluster.set_up(live::budget(capacity)),
-        cluster.net.clone(),
+        cluster.certificates.clone(),
         trace.clone(),
     );
-    let mut machine = SimulatedMachine::new(0);
+    let mut machine = SimulatedMachine::new(FRONT_ENDS, 0);
     machine.start(async move {
         set_up.await;
-        let country = Country::start(&nodes(&net, FRONT_ENDS), capacity, seed).await;
+        let country = Country::start(&nodes(&certificates, FRONT_ENDS), capacity, seed).await;
         let has_meddled = Arc::new(AtomicBool::new(false));
         if !seed.is_multiple_of(3) {
-            tokio::spawn(meddle(nodes(&net, OPERATOR), Arc::clone(&has_meddled)));
+            tokio::spawn(meddle(
+                nodes(&certificates, OPERATOR),
+                Arc::clone(&has_meddled),
+            ));
         }
         let country = country.expect("the front-ends get their leases");
         country.run(&history, || has_meddled.load(Relaxed)).await;

@@ -2,24 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use api::connect::Connector;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::cluster_service_client::ClusterServiceClient;
 use api::v1::{self, change::Change};
 use client::{Nodes, Options};
-use node::{Config, Machine, Node};
+use node::{Config, Node};
 use quota::{LeaseId, State};
-use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use crate::certificates::Certificates;
 use crate::disk::Disk;
 use crate::machine::SimulatedMachine;
-use crate::names::{FRONT_ENDS, OPERATOR, address, caller};
+use crate::names::{FRONT_ENDS, OPERATOR, address, caller, listen};
 use crate::net::{MachineId, Net, Quality};
 use crate::system_calls;
 use crate::trace::Trace;
@@ -28,6 +25,7 @@ pub const NODE: MachineId = 1;
 
 pub struct Cluster {
     pub net: Net,
+    pub certificates: Certificates,
     machine: SimulatedMachine,
     disk: Disk,
     node: Arc<OnceLock<Node>>,
@@ -38,29 +36,24 @@ pub struct Cluster {
 impl Cluster {
     pub fn new(drift_ppm: u32, dir: &Path, trace: &Trace) -> io::Result<Self> {
         let certificates = Certificates::issue(&dir.join("certificates"), [NODE])?;
-        let mut config = Config::new(NODE, "unused", SocketAddr::from(([127, 0, 0, 1], 4_500)));
-        (config.advertise, config.first_admin) = (Some(address(NODE)), Some(caller(OPERATOR)));
-        config.tls = certificates.of_node(NODE);
-        let net = Net::new(fastrand::u64(..), certificates, trace.clone());
+        let net = Net::install(fastrand::u64(..), trace.clone());
         let disk = Disk::new(NODE, &dir.join("node"), fastrand::u64(..), trace.clone())?;
-        let ground = Machine {
-            store: disk.open(),
-            incoming: Box::pin(UnboundedReceiverStream::new(
-                net.listen(NODE, &address(NODE)),
-            )),
-            dial: net.dialler(NODE),
-        };
-        let mut machine = SimulatedMachine::new(i64::from(drift_ppm) * 49 / 100);
+        let mut config = Config::new(NODE, disk.dir(), listen(NODE));
+        config.first_admin = Some(caller(OPERATOR));
+        config.tls = certificates.of_node(NODE);
+        let storage = disk.open();
+        let mut machine = SimulatedMachine::new(NODE, i64::from(drift_ppm) * 49 / 100);
         let node = Arc::new(OnceLock::new());
         let slot = Arc::clone(&node);
         machine.start(async move {
-            let started = Node::start_on(config, ground)
+            let started = Node::start_on(config, storage)
                 .await
                 .expect("the node starts");
             slot.get_or_init(|| started);
         });
         Ok(Self {
             net,
+            certificates,
             machine,
             disk,
             node,
@@ -70,7 +63,7 @@ impl Cluster {
 
     /// Founds the cluster, and sets its budget.
     pub fn set_up(&self, budget: Vec<v1::Edit>) -> impl Future<Output = ()> + use<> {
-        let (net, within) = (self.net.clone(), Duration::from_secs(5));
+        let (certificates, within) = (self.certificates.clone(), Duration::from_secs(5));
         let members = vec![v1::MemberAddress {
             node_id: NODE,
             address: address(NODE),
@@ -88,7 +81,7 @@ impl Cluster {
         let mut budget = v1::EditBudgetRequest::default();
         (budget.changes, budget.request_id) = (changes, "1".into());
         async move {
-            let nodes = nodes(&net, OPERATOR);
+            let nodes = nodes(&certificates, OPERATOR);
             let found = |it| async { ClusterServiceClient::new(it).init(init.clone()).await };
             nodes.call(within, found).await.expect("the cluster forms");
             let set = |it| async {
@@ -137,17 +130,9 @@ impl Cluster {
     }
 }
 
-/// Returns a machine's connections to the cluster. All gates share one certificate.
-pub fn nodes(net: &Net, machine: MachineId) -> Nodes {
-    let owner = if machine == OPERATOR {
-        OPERATOR
-    } else {
-        FRONT_ENDS
-    };
-    let connector = Connector {
-        dial: Some(net.dialler(machine)),
-        ..net.connector(owner)
-    };
+/// Returns connections to the cluster, with the certificate of a machine. All gates share one.
+pub fn nodes(certificates: &Certificates, owner: MachineId) -> Nodes {
+    let connector = certificates.connector(owner);
     Nodes::with(
         [address(NODE)],
         Options {

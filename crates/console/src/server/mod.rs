@@ -24,7 +24,8 @@ use std::sync::Arc;
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use api::accounts::Admins;
-use tokio::net::TcpListener;
+use api::net::Listener;
+use axum::serve::ListenerExt as _;
 use tokio::task::JoinSet;
 
 use access::Access;
@@ -66,10 +67,7 @@ impl Console {
             .as_ref()
             .and_then(|it| it.trim().rsplit_once("/#"));
         let last_port = last.and_then(|(origin, _)| origin.rsplit(':').next()?.parse().ok());
-        let listener = listen(port, last_port.unwrap_or(PORT)).await?;
-        let address = listener
-            .local_addr()
-            .map_err(|e| Failure::operation(format!("can't listen for the console: {e}")))?;
+        let (listener, address) = listen(port, last_port.unwrap_or(PORT))?;
         let access = Access::new(address, last.map(|(_, secret)| secret))?;
         let mut tasks = JoinSet::new();
         let is_demo = demo.is_some();
@@ -82,6 +80,8 @@ impl Console {
         let printed = access.printed_address();
         let router = routes::router(access, feed, admins.map(|it| (it, address)));
         let router = router.into_make_service_with_connect_info::<SocketAddr>();
+        // Only with this wrapper does axum pass on the addresses of any kind of listener.
+        let listener = listener.tap_io(|_| {});
         tasks.spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
                 tracing::error!(%error, "the console has stopped");
@@ -99,14 +99,11 @@ impl Console {
     }
 }
 
-async fn listen(port: Option<(&str, u16)>, usual: u16) -> Result<TcpListener, Failure> {
-    let on = |port: u16| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+fn listen(port: Option<(&str, u16)>, usual: u16) -> Result<(Listener, SocketAddr), Failure> {
+    let on = |port: u16| Listener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let listener = match port {
-        Some((_, port)) => on(port).await,
-        None => match on(usual).await {
-            Err(_) => on(0).await,
-            listener => listener,
-        },
+        Some((_, port)) => on(port),
+        None => on(usual).or_else(|_| on(0)),
     };
     listener.map_err(|e| {
         let (flag, port) = port.unwrap_or(("the console", 0));

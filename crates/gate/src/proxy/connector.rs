@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use api::resolve::{self, Resolver};
+use api::net::Dialler;
 use axum::http::Uri;
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::HttpConnector;
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
@@ -17,16 +16,17 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE: Duration = Duration::from_secs(60);
 
 /// Opens connections, with TLS if their URL needs it.
-pub type Connector = HttpsConnector<HttpConnector<Resolver>>;
+pub type Connector = HttpsConnector<Dialler>;
 
 /// Returns a connector for the URL in a setting.
 ///
 /// # Errors
 /// If the URL needs TLS, and the system has no certificate authorities.
 pub fn connector(setting: &'static str, url: &Uri) -> Result<Connector, ConfigError> {
-    let mut connector = resolve::connector();
-    connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    connector.set_keepalive(Some(KEEPALIVE));
+    let dialler = Dialler {
+        timeout: Some(CONNECT_TIMEOUT),
+        keepalive: Some(KEEPALIVE),
+    };
     let refuse = |why: String| {
         let expected = "the system's certificate authorities, or a PEM file in SSL_CERT_FILE";
         ConfigError::new(setting, why, expected)
@@ -48,5 +48,5 @@ pub fn connector(setting: &'static str, url: &Uri) -> Result<Connector, ConfigEr
         .with_tls_config(tls.with_no_client_auth())
         .https_or_http()
         .enable_http1()
-        .wrap_connector(connector))
+        .wrap_connector(dialler))
 }

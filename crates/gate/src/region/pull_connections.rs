@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::resolve::Resolver;
+use api::net::Dialler;
 use axum::BoxError;
 use axum::body::{Body, to_bytes};
 use axum::http::header::HOST;
@@ -17,12 +17,11 @@ use bytes::Bytes;
 use front_end::gates::PULL_TIMEOUT;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::connect::HttpConnector;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-pub type Connector = HttpsConnector<HttpConnector<Resolver>>;
+pub type Connector = HttpsConnector<Dialler>;
 
 /// How long a connection may take to get past the users of a busy gate.
 const LATE_WITHIN: Duration = Duration::from_secs(30);

@@ -4,7 +4,7 @@ use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resolve;
+use api::net::Dialler;
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
@@ -95,7 +95,7 @@ impl Http {
             .with_tls_config(tls)
             .https_or_http()
             .enable_http1()
-            .wrap_connector(resolve::connector());
+            .wrap_connector(Dialler::default());
         let mut client = Client::builder(TokioExecutor::new());
         client
             .pool_idle_timeout(IDLE_TIMEOUT)

@@ -22,12 +22,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use api::net::{Listener, Socket};
 use arc_swap::ArcSwap;
 use axum::body::Body;
 use axum::http::Request;
 use axum::response::Response;
 use tokio::io::AsyncWriteExt as _;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -117,7 +117,7 @@ pub trait Handler: Send + Sync + 'static {
 /// Serves until `stop`, and then lets the requests in progress end. A connection keeps the
 /// limits under which it began.
 pub async fn serve<H: Handler>(
-    (listener, tls): (TcpListener, Option<TlsAcceptor>),
+    (mut listener, tls): (Listener, Option<TlsAcceptor>),
     limits: Arc<ArcSwap<ServerLimits>>,
     handler: H,
     workers: Workers,
@@ -156,11 +156,13 @@ pub async fn serve<H: Handler>(
             activity: Arc::clone(&activity),
             state: H::State::default(),
         });
-        let (stream, tls) = (stream.into_std(), tls.clone());
+        let (attach, tls) = (stream.detach(), tls.clone());
         let serve = async move {
             // From now on, the worker's runtime watches the socket.
-            if let Ok(stream) = stream.and_then(TcpStream::from_std) {
-                protocols::tune(&stream, tls.is_some());
+            if let Ok(stream) = attach() {
+                if let Some(stream) = stream.as_tcp() {
+                    protocols::tune(stream, tls.is_some());
+                }
                 let stream = TimedStream::new(stream, connection.limits.stall_timeout, permit);
                 let stream = stream.reporting_to(&connection.activity);
                 connection.serve(stream, tls).await;
@@ -193,9 +195,9 @@ async fn make_room(
 }
 
 /// Answers that there are too many connections, without waiting for the other end.
-fn refuse(mut stream: TcpStream) {
+fn refuse(mut stream: Socket) {
     // The answer fits into the socket's buffer, which is empty.
-    if stream.try_write(FULL).is_ok() {
+    if stream.as_tcp().is_some_and(|it| it.try_write(FULL).is_ok()) {
         tokio::spawn(async move { timeout(FULL_TIMEOUT, stream.shutdown()).await });
     }
 }

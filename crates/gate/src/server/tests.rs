@@ -7,6 +7,7 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use tokio::io::AsyncReadExt as _;
+use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::config::Https;
@@ -53,7 +54,7 @@ async fn start_with(
         trusted_proxies: TrustedProxies::new(vec![trusted.parse().unwrap()]),
     };
     let served = serve(
-        (listener, tls),
+        (api::net::Listener::Tcp(listener), tls),
         arc_swap::ArcSwap::from_pointee(limits).into(),
         router,
         Workers::start().unwrap(),

@@ -29,7 +29,8 @@ struct Inner {
 }
 
 impl Workers {
-    /// Starts as many threads as the current runtime has.
+    /// Starts as many threads as the current runtime has. On a simulated network, that runtime
+    /// itself is the only worker.
     ///
     /// # Errors
     /// If the system has no more threads or files.
@@ -54,8 +55,13 @@ impl Workers {
             started.recv().map_err(io::Error::other)?
         };
         let threads = 0..Handle::current().metrics().num_workers().max(1);
+        let handles = if api::net::is_simulated() {
+            vec![Handle::current()]
+        } else {
+            threads.map(start).collect::<io::Result<_>>()?
+        };
         Ok(Self(Arc::new(Inner {
-            handles: threads.map(start).collect::<io::Result<_>>()?,
+            handles,
             next: 0.into(),
             _stop,
         })))

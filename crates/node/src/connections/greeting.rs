@@ -4,7 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::connect::{Stream, WriteBuffer};
+use api::connect::WriteBuffer;
+use api::net::Stream;
 use api::tls::{Credentials, TlsAcceptor};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::time::timeout;

@@ -15,11 +15,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::accounts::{Account, Admins};
-use api::connect;
+use api::net::{self, Listener};
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, unfold};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
-use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -43,25 +42,28 @@ pub(crate) type Incoming = BoxStream<'static, io::Result<Accepted>>;
 
 /// A new connection.
 pub(crate) struct Accepted {
-    pub stream: Box<dyn connect::Stream>,
+    pub stream: Box<dyn net::Stream>,
     pub identity: Identity,
     /// Finds the caller's account, if the node tells accounts apart.
     pub account: Option<BoxFuture<'static, io::Result<Account>>>,
 }
 
 /// Returns the connections to a listener.
-pub(crate) fn incoming(listener: TcpListener, admins: Option<Admins>) -> Incoming {
-    Box::pin(unfold((listener, admins), |(listener, admins)| async {
+pub(crate) fn incoming(listener: Listener, admins: Option<Admins>) -> Incoming {
+    Box::pin(unfold((listener, admins), |(mut listener, admins)| async {
         let accepted = listener.accept().await.and_then(|(stream, from)| {
-            stream.set_nodelay(true)?;
             let identity = Identity {
                 address: Some(from.ip().to_canonical()),
                 ..Identity::default()
             };
-            let to = stream.local_addr()?;
-            let account = admins.clone().map(|admins| {
-                async move { spawn_blocking(move || admins.identify(from, to)).await? }.boxed()
-            });
+            let mut account = None;
+            if let Some(stream) = stream.as_tcp() {
+                stream.set_nodelay(true)?;
+                let to = stream.local_addr()?;
+                account = admins.clone().map(|admins| {
+                    async move { spawn_blocking(move || admins.identify(from, to)).await? }.boxed()
+                });
+            }
             let stream = Box::new(stream);
             Ok(Accepted {
                 stream,

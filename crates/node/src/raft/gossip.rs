@@ -37,8 +37,7 @@ struct Shared {
     replica: Replica,
     allowed_version: u8,
     advertised: String,
-    /// `None` on a simulated machine.
-    data_dir: Option<PathBuf>,
+    data_dir: PathBuf,
     /// `None` without TLS.
     revocations: Option<Revocations>,
     heard: Mutex<Heard>,
@@ -63,7 +62,7 @@ impl Gossip {
         replica: Replica,
         max_version: u64,
         advertised: String,
-        data_dir: Option<PathBuf>,
+        data_dir: PathBuf,
         credentials: Option<Credentials>,
     ) -> Self {
         let allowed_version = u8::try_from(max_version).unwrap_or(u8::MAX);
@@ -264,9 +263,7 @@ impl Gossip {
              Move its data directory aside for a bug report, start it under a new id, and run \
              `preau member replace {id} NEW=HOST:PORT`"
         );
-        if let Some(dir) = &self.0.data_dir
-            && let Err(error) = std::fs::write(dir.join(DIVERGED), &why)
-        {
+        if let Err(error) = std::fs::write(self.0.data_dir.join(DIVERGED), &why) {
             tracing::error!(%error, "can't mark the data directory; don't start this node again");
         }
         // A stop may cut off the answer that has this node's checksums. The leader would then

@@ -110,10 +110,7 @@ impl BudgetService for Budget {
         let call = self.0.start_call(&request)?;
         let caller = self.0.caller(&request)?;
         self.0.read(&caller, |_| Ok(()))?;
-        let Some(history) = &self.0.history else {
-            return Ok(Response::new(v1::ListHistoryResponse::default()));
-        };
-        let page = list_history(history, request.get_ref());
+        let page = list_history(&self.0.history, request.get_ref());
         Ok(Response::new(call.run(page).await?))
     }
 

@@ -59,8 +59,7 @@ pub(crate) struct Shared {
     has_todays_rules: AtomicBool,
     /// Held by the one call that raises the cluster version.
     upgrading: Mutex<()>,
-    /// `None` on a simulated machine.
-    pub history: Option<Arc<History>>,
+    pub history: Arc<History>,
 }
 
 impl std::ops::Deref for Context {
@@ -77,7 +76,7 @@ impl Context {
         gossip: Gossip,
         connector: Connector,
         config: &Config,
-        history: Option<Arc<History>>,
+        history: Arc<History>,
     ) -> Self {
         let credentials = connector.tls.as_ref().map(api::tls::Client::credentials);
         let revoked = credentials.map(|it| it.revoked().clone());

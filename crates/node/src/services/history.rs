@@ -29,8 +29,8 @@ impl HistoryCopyService for HistoryCopies {
     ) -> Result<Response<v1::ReadFramesResponse>, Status> {
         self.0.replica.require_peer(request.metadata()).await?;
         let mut response = v1::ReadFramesResponse::default();
-        if let Some((history, wanted)) = self.0.history.as_ref().zip(request.into_inner().wanted) {
-            let frames = history.read_frames(wanted).await;
+        if let Some(wanted) = request.into_inner().wanted {
+            let frames = self.0.history.read_frames(wanted).await;
             response.frames = frames.map_err(unreadable)?.into();
         }
         Ok(Response::new(response))
@@ -40,20 +40,16 @@ impl HistoryCopyService for HistoryCopies {
 impl Context {
     /// Returns why this node loses history, if it does. The answer has no days.
     pub async fn history_losses(&self) -> v1::DescribeHistoryResponse {
-        let mut it = v1::DescribeHistoryResponse::default();
-        if let Some(history) = &self.history {
-            it.room_days = history.too_few_days().await;
-            it.write_error = history.write_error().unwrap_or_default();
-            it.unrecorded_pools = self.replica.with_state(unrecorded_pools);
+        v1::DescribeHistoryResponse {
+            room_days: self.history.too_few_days().await,
+            write_error: self.history.write_error().unwrap_or_default(),
+            unrecorded_pools: self.replica.with_state(unrecorded_pools),
+            ..Default::default()
         }
-        it
     }
 
     pub(super) async fn history_days(&self) -> Result<Vec<v1::HistoryDay>, Status> {
-        match &self.history {
-            Some(history) => history.days().await.map_err(unreadable),
-            None => Ok(Vec::new()),
-        }
+        self.history.days().await.map_err(unreadable)
     }
 }
 

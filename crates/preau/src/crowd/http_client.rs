@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use api::net::Dialler;
 use bytes::Bytes;
 use http::header::ACCEPT;
 use http::{Method, Request, Response, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
@@ -21,19 +21,17 @@ const MAX_CONCURRENT_REQUESTS: usize = 256;
 
 #[derive(Debug)]
 pub(crate) struct HttpClient {
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: Client<Dialler, Full<Bytes>>,
     slots: Semaphore,
 }
 
 impl HttpClient {
     pub fn new() -> Self {
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
         Self {
             client: Client::builder(TokioExecutor::new())
                 .pool_timer(TokioTimer::new())
                 .pool_idle_timeout(IDLE_TIMEOUT)
-                .build(connector),
+                .build(Dialler::default()),
             slots: Semaphore::new(MAX_CONCURRENT_REQUESTS),
         }
     }

@@ -254,7 +254,8 @@ pub fn reader(
     (file != Some("-")).then(|| Arc::new(read) as Reader)
 }
 
-async fn reload(gate: &Gate, read: Option<Reader>) {
+/// Does what SIGHUP asks of a gate, and logs the result.
+pub async fn reload(gate: &Gate, read: Option<Reader>) {
     gate.reload();
     let Some(read) = read else {
         return tracing::warn!("settings from stdin need a restart");

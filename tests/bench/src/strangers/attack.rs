@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::connect::Stream;
+use api::net::Stream;
 use preau::test_support::{Failure, make_room, print_line};
 use serde::{Deserialize, Serialize};
 use testkit::certificates;

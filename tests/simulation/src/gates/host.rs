@@ -1,6 +1,5 @@
 //! A gate's machine: its process, its clock and its disk.
 
-use std::cell::RefCell;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -11,32 +10,19 @@ use client::UserKey;
 use gate::Config;
 use gate::simulated::{IsPull, SimulatedGate, Urgent};
 use serde_json::{from_value, json};
-use text_file::errands::Job;
 use tokio::sync::Notify;
 
 use super::judge::View;
 use super::links::{Call, Links, Outlet};
 use super::plan::{OUTSIDE, POOL, Plan, REGION, SECRET, WORK_S, machine_of};
 use super::{now_ms, sleep_ms};
+use crate::certificates::Certificates;
+use crate::files;
 use crate::machine::SimulatedMachine;
+use crate::names::FRONT_ENDS;
 use crate::net::Net;
 use crate::run::KEY;
-use crate::single_node::nodes;
-
-thread_local! {
-    /// The jobs before the disk of the machine that runs now, if that disk hangs.
-    static HUNG: RefCell<Option<Vec<Job>>> = const { RefCell::new(None) };
-}
-
-pub fn use_disk(job: Job) {
-    match HUNG.take() {
-        Some(mut jobs) => {
-            jobs.push(job);
-            HUNG.set(Some(jobs));
-        }
-        None => job(),
-    }
-}
+use crate::single_node::{Cluster, nodes};
 
 #[derive(Default)]
 struct Process {
@@ -50,10 +36,10 @@ pub struct Host {
     settings: Config,
     machine: SimulatedMachine,
     process: Arc<Process>,
-    hung: Option<Vec<Job>>,
     /// Whether a supervisor starts the next process as soon as there is none.
     is_wanted: bool,
     net: Net,
+    certificates: Certificates,
     links: Links,
 }
 
@@ -62,7 +48,7 @@ impl Host {
         at: usize,
         plan: &Plan,
         dir: &Path,
-        (net, links): (&Net, &Links),
+        (cluster, links): (&Cluster, &Links),
     ) -> io::Result<Self> {
         let (keys, secret, own) = (dir.join("keys"), dir.join("secret"), plan.gates[at]);
         std::fs::write(&keys, KEY)?;
@@ -91,11 +77,11 @@ impl Host {
         Ok(Self {
             at,
             settings: from_value(config)?,
-            machine: SimulatedMachine::new(own.drift_ppm),
+            machine: SimulatedMachine::new(machine_of(at), own.drift_ppm),
             process: Arc::default(),
-            hung: None,
             is_wanted: false,
-            net: net.clone(),
+            net: cluster.net.clone(),
+            certificates: cluster.certificates.clone(),
             links: links.clone(),
         })
     }
@@ -111,10 +97,7 @@ impl Host {
 
     pub fn kill(&mut self, is_silent: bool) {
         self.is_wanted = false;
-        // A killed process writes nothing more.
-        let hangs = self.hung.replace(Vec::new()).is_some();
-        self.end(is_silent);
-        self.hung = hangs.then(Vec::new);
+        files::without_writes(machine_of(self.at), || self.end(is_silent));
     }
 
     pub fn lose_file(&self) {
@@ -133,11 +116,7 @@ impl Host {
     }
 
     pub fn set_disk(&mut self, hangs: bool) {
-        let jobs = self.hung.take().unwrap_or_default();
-        match hangs {
-            true => self.hung = Some(jobs),
-            false => jobs.into_iter().for_each(|job| job()),
-        }
+        files::set_hung(machine_of(self.at), hangs);
     }
 
     pub fn step(&mut self, tick_ns: u64) {
@@ -145,13 +124,11 @@ impl Host {
             self.end(false);
         }
         // No process can read its settings from a disk that hangs.
-        if self.is_wanted && !self.machine.is_up() && self.hung.is_none() {
+        if self.is_wanted && !self.machine.is_up() && !files::is_hung(machine_of(self.at)) {
             self.spawn();
         }
         let _gate = tracing::info_span!("gate", at = self.at, ms = now_ms()).entered();
-        HUNG.set(self.hung.take());
         self.machine.step(tick_ns);
-        self.hung = HUNG.take();
     }
 
     /// Returns whom the gate would let through now.
@@ -173,10 +150,9 @@ impl Host {
     }
 
     fn end(&mut self, is_silent: bool) {
-        HUNG.set(self.hung.take());
         self.process = Arc::default();
         self.machine.kill(0);
-        self.hung = HUNG.take().map(|_| Vec::new());
+        files::drop_jobs(machine_of(self.at));
         self.net.end(machine_of(self.at), is_silent);
         if is_silent {
             self.links.power_off(machine_of(self.at));
@@ -186,12 +162,13 @@ impl Host {
     fn spawn(&mut self) {
         self.process = Arc::default();
         let (id, process) = (machine_of(self.at), Arc::clone(&self.process));
-        let (net, links, settings) = (self.net.clone(), self.links.clone(), self.settings.clone());
-        net.back(id);
+        let (links, settings) = (self.links.clone(), self.settings.clone());
+        let certificates = self.certificates.clone();
+        self.net.back(id);
         let mut calls = links.listen(id);
         self.machine.start(async move {
             let outlet = Arc::new(Outlet(links.clone(), id));
-            let started = SimulatedGate::start(settings, nodes(&net, id), outlet);
+            let started = SimulatedGate::start(settings, nodes(&certificates, FRONT_ENDS), outlet);
             let (gate, shutdown) = started.expect("the gate starts");
             let probe = process.gate.get_or_init(|| gate).watch_portal(|| async {
                 // A firewall drops the packets, so the proxy's timeout has to pass.

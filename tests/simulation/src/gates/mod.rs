@@ -42,7 +42,7 @@ use faults::Action;
 use host::Host;
 use judge::Judge;
 use links::Links;
-use plan::{NODE, Plan, machine_of};
+use plan::{NODE, OUTSIDE, Plan, machine_of};
 
 const TICK_MS: u64 = 10;
 /// Interval at which the judge learns whom each gate would let through.
@@ -64,7 +64,6 @@ struct Region {
 /// # Errors
 /// If the directory can't be used.
 pub fn run(seed: u64, dir: &Path, verbose: bool) -> io::Result<Outcome> {
-    text_file::errands::simulate(host::use_disk);
     let trace = begin(seed, verbose);
     let plan = Plan::of(seed);
     trace.tell(format_args!("{plan:?}"));
@@ -106,7 +105,7 @@ impl Region {
             Cluster::new(plan.drift_ppm, dir, &trace)?,
             Links::new(trace.clone()),
         );
-        let host = |at| Host::new(at, &plan, dir, (&cluster.net, &links));
+        let host = |at| Host::new(at, &plan, dir, (&cluster, &links));
         let hosts = (0..plan.gates.len()).map(host).collect::<io::Result<_>>()?;
         let judge = Arc::new(Mutex::new(Judge::new(plan.clone(), trace.clone())));
         let (balancer, set_up) = (
@@ -114,7 +113,7 @@ impl Region {
             cluster.set_up(plan::budget(&plan).into_iter().map(Into::into).collect()),
         );
         let people = people::come(plan.clone(), balancer, Arc::clone(&judge));
-        let mut outside = SimulatedMachine::new(0);
+        let mut outside = SimulatedMachine::new(OUTSIDE, 0);
         outside.start(async {
             set_up.await;
             people.await;

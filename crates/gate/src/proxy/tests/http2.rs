@@ -169,7 +169,7 @@ async fn pictures_take_turns_and_a_burst_leaves_few_connections_at_the_portal() 
 }
 
 #[tokio::test]
-#[ignore = "long: downloads for 100 s"]
+#[ignore = "release: downloads for 100 s"]
 async fn slow_download_outlasts_every_timeout() {
     let secure = Secure::start(20).await;
     let window = |stream| frame(WINDOW_UPDATE, 0, stream, &(1_u32 << 30).to_be_bytes());

@@ -146,7 +146,7 @@ async fn start_with(change: impl FnOnce(&mut Config)) -> Setup {
     let (gate, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
     let workers = Workers::start().unwrap();
     tokio::spawn(server::serve(
-        (listener, tls),
+        (api::net::Listener::Tcp(listener), tls),
         arc_swap::ArcSwap::from_pointee(limits).into(),
         endpoints,
         workers,

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use api::connect::{Connector, Dial, Dialling};
+use api::connect::{Connector, Dial};
+use api::net::Dialling;
 use api::v1;
 use api::v1::append_response::Outcome;
 use api::v1::peer_service_server::{PeerService, PeerServiceServer};
