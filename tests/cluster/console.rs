@@ -94,7 +94,7 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
 }
 
 #[test]
-#[ignore = "long: opens the console of `preau run` in Chromium"]
+#[ignore = "release: opens the console of `preau run` in Chromium"]
 fn a_school_has_a_page_of_its_own() {
     let Some(scripts) = testkit::browser::prepare() else {
         return;

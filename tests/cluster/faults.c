@@ -2,7 +2,6 @@
  * exists that its environment variable names. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -23,21 +22,10 @@ int fsync(int file) { return delay_sync("fsync", file); }
 
 int fdatasync(int file) { return delay_sync("fdatasync", file); }
 
-/* The wall clock stands at the second that the file of STOPPED_CLOCK names. */
-static void stop_clock(struct timespec *time) {
-    const char *name = getenv("STOPPED_CLOCK");
-    int file = name == NULL ? -1 : open(name, O_RDONLY);
-    if (file < 0) return;
-    char text[24] = {0};
-    if (read(file, text, sizeof text - 1) > 0) time->tv_sec = atoll(text);
-    close(file);
-}
-
 int clock_gettime(clockid_t clock, struct timespec *time) {
     static int (*real)(clockid_t, struct timespec *);
     if (real == NULL) real = dlsym(RTLD_NEXT, "clock_gettime");
     int result = real(clock, time);
     if (clock == CLOCK_REALTIME && is_on("MONTH_AHEAD")) time->tv_sec += 31 * 86400;
-    if (clock == CLOCK_REALTIME) stop_clock(time);
     return result;
 }

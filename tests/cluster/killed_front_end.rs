@@ -112,7 +112,7 @@ async fn users_of_a_killed_front_end_keep_their_place_at_another() {
 
 /// The front-end to kill. The test above starts this function as its own process.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "not a test: users_of_a_killed_front_end_keep_their_place_at_another starts it"]
+#[ignore = "manual: users_of_a_killed_front_end_keep_their_place_at_another starts it"]
 async fn front_end_to_kill() {
     let nodes = std::env::var(NODES).expect("the test above sets this variable");
     let nodes: Vec<String> = nodes.split(',').map(str::to_owned).collect();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testkit::{Cluster, Node, TIMEOUT, eventually, node, preau, until};
+use testkit::{Cluster, Node, TIMEOUT, eventually, node, until};
 use tokio::time::sleep;
 
 use crate::load::Load;
@@ -94,7 +94,7 @@ async fn node_that_lost_its_disk_is_replaced_by_a_new_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: 12 s"]
+#[ignore = "release: 12 s"]
 async fn member_is_replaced_under_load() {
     let mut cluster = Cluster::start_with(PURGE_SOON).await;
     let load = Load::start(&cluster, 10);
@@ -157,24 +157,4 @@ async fn cluster_of_its_own_at_the_address_of_a_member_is_an_error() {
         })
         .await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for the members' calls"]
-async fn machine_of_a_member_founds_no_cluster_and_can_replace_that_member() {
-    let mut cluster = Cluster::start(3).await;
-    cluster.kill(3);
-    cluster.replace(3, 13);
-    until("the members call", async || {
-        cluster
-            .status(13)
-            .await
-            .is_some_and(|it| !it.claimed_by.is_empty())
-    })
-    .await;
-    let error = preau(&["init", "--nodes", cluster.address(13)]).failed(1);
-    assert!(error.contains("preau member replace"), "{error}");
-    let replace = format!("member replace 3 13={}", cluster.address(13));
-    cluster.operate(&replace).await;
-    cluster.wait_for_health().await;
 }

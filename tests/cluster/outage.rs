@@ -12,7 +12,7 @@ const OUTAGE: Duration = Duration::from_secs(120);
 const AFTER: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: three minutes"]
+#[ignore = "release: three minutes"]
 async fn the_country_goes_on_while_all_nodes_are_away() {
     let mut cluster = Cluster::start(3).await;
     let addresses = cluster.addresses();

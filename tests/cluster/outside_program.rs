@@ -35,13 +35,13 @@ fn program() -> Option<PathBuf> {
 
 /// CI runs this beside the tests that wait, ahead of the test below.
 #[test]
-#[ignore = "builds the program ahead of time"]
+#[ignore = "release: builds the program ahead of time"]
 fn outside_program_builds() {
     assert!(program().is_none_or(|program| program.exists()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds a program against the repository"]
+#[ignore = "release: builds a program against the repository"]
 async fn readme_program_leases_with_tls_and_its_crash_loop_costs_no_slots() {
     let Some(program) = program() else {
         return;

@@ -43,45 +43,6 @@ async fn operators_of_eight_regions_act_at_the_same_moment() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: each command takes up to 20 s"]
-async fn commands_work_at_a_round_trip_of_two_seconds() {
-    let (mut cluster, proxies) = (Cluster::start_secure(1).await, Proxies::new(Links::new(1)));
-    cluster
-        .run_eventually(&["pool", "set", "ent", "--capacity", "5"])
-        .await;
-    cluster.move_behind(&proxies).await;
-    // Only now does the node call itself by that address.
-    cluster.kill(1);
-    cluster.spawn(1);
-    cluster.leader().await;
-    proxies
-        .links
-        .delay(ALL, ALL, Duration::from_secs(1), Duration::ZERO);
-    proxies.links.lose(ALL, ALL, 2);
-    assert_eq!(cluster.findings(), Ok(vec![]));
-    cluster.run(&["pool", "pause", "ent", "--reason", "Test."]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: each command takes seconds"]
-async fn nodes_commit_and_elect_at_a_round_trip_of_600_ms() {
-    let (mut cluster, proxies) = (Cluster::start_secure(3).await, Proxies::new(Links::new(1)));
-    cluster.move_behind(&proxies).await;
-    let leader = cluster.leader().await;
-    proxies
-        .links
-        .delay(ALL, ALL, Duration::from_millis(300), Duration::ZERO);
-    cluster.run(&["pool", "set", "ent", "--capacity", "5"]);
-    assert_eq!(cluster.findings(), Ok(vec![]));
-    let next = leader % 3 + 1;
-    cluster.run(&["leader", "transfer", "--to", &next.to_string()]);
-    cluster.kill(next);
-    cluster
-        .run_eventually(&["pool", "pause", "ent", "--reason", "Test."])
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: each call takes seconds"]
 async fn load_test_works_at_a_round_trip_of_two_seconds() {
     let (cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));

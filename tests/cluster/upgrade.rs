@@ -80,7 +80,7 @@ async fn upgrade_in_an_emergency_changes_nothing_in_force_and_undo_works_across_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "release: builds the release"]
 async fn lowered_pool_of_older_releases_keeps_its_capacity_and_exports_a_plain_file() {
     let Some(old) = releases::of("0.6.0") else {
         return;
@@ -181,7 +181,7 @@ async fn emergency_commands_work_through_any_node_in_the_middle_of_an_upgrade() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "release: builds the release"]
 async fn older_releases_keep_what_is_in_force_once_a_majority_has_started_with_todays() {
     let Some(old) = releases::of("0.5.0") else {
         return;
@@ -209,7 +209,7 @@ async fn older_releases_keep_what_is_in_force_once_a_majority_has_started_with_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the releases"]
+#[ignore = "release: builds the releases"]
 async fn node_stops_beside_older_releases_and_can_go_back() {
     for old in releases::older() {
         stops_beside(&old, &[]).await;
@@ -342,13 +342,13 @@ async fn backup_of_release_0_7_0_is_restored_with_its_host_its_lesson_and_its_pa
 
 /// CI runs this beside the tests that wait, ahead of the tests that need the program.
 #[test]
-#[ignore = "builds the release ahead of time"]
+#[ignore = "long: builds the release ahead of time"]
 fn last_release_builds() {
     check_version(releases::last());
 }
 
 #[test]
-#[ignore = "builds the releases ahead of time"]
+#[ignore = "release: builds the releases ahead of time"]
 fn each_of_the_older_releases_builds() {
     check_version(releases::older());
 }

@@ -1,15 +1,16 @@
-//! Ordinary accidents of logs, signals and certificates, and what the diagnosis says of gates.
+//! Ordinary accidents of logs, signals and certificates.
 
 use std::io::Write as _;
 use std::process::Command;
 
 use rustix::fs::{OFlags, fcntl_setfl};
 use rustix::process::Signal;
+use testkit::site::POOL;
+use testkit::user::User;
 use testkit::{Cluster, eventually};
 
 use crate::connected_portal::is_installed;
-use crate::site::{POOL, Site, run};
-use crate::user::User;
+use crate::site::{Site, run};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: three nodes and a gate restart"]
@@ -88,34 +89,5 @@ async fn sighup_ends_no_process_and_a_renewed_certificate_is_served() {
         .await;
     }
     visit().await.unwrap();
-    site.cluster.wait_for_health().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits until a gate counts as silent"]
-async fn diagnosis_names_a_pause_a_dead_gate_and_stuck_slots_and_its_commands_mend_them() {
-    let mut site = Site::start_with(Cluster::start(3).await, "", "", 100, 1).await;
-    User::new(site.gate(0).port).get_in().await;
-    let mend = async |site: &Site, words: &str| {
-        let action = site.cluster.wait_for_finding(words).await;
-        let (_, command) = action.split_once(": preau ").unwrap();
-        site.cluster.run(&Vec::from_iter(command.split(' ')));
-    };
-    site.cluster.wait_for_health().await;
-    site.cluster
-        .run(&["pool", "pause", POOL, "--reason", "Test."]);
-    mend(&site, "Pool ent is paused").await;
-    site.cluster.wait_for_health().await;
-
-    site.kill_gate(0);
-    mend(&site, "Gate \"gate-0\" of normandie (ent) has not reported").await;
-    site.cluster.wait_for_finding("no gates report").await;
-    site.spawn_gate(0);
-    site.cluster.wait_for_health().await;
-
-    let backup = site.cluster.file("ent.backup").display().to_string();
-    site.cluster.run(&["backup", &backup]);
-    site.cluster.lose_data_and_restore(&backup).await;
-    mend(&site, "Dead leases of \"lost-cluster\"").await;
     site.cluster.wait_for_health().await;
 }

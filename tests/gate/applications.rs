@@ -3,19 +3,15 @@
 use std::time::Duration;
 
 use axum::http::Method;
+use testkit::site::LOGOUT;
+use testkit::user::{BROWSER, SCRIPT, User, fill};
 use testkit::{Cluster, free_port, until, within};
 use tokio::time::sleep;
 
 use crate::browser::{browser_scripts, nginx, run_script};
-use crate::grace::{LOGOUT, fill, post, status};
 use crate::site::Site;
-use crate::user::{BROWSER, User};
 
 const EDITOR: &str = "application.mjs";
-pub const SCRIPT: &[(&str, &str)] = &[
-    ("sec-fetch-site", "same-origin"),
-    ("sec-fetch-mode", "cors"),
-];
 
 /// Returns a user whose session has ended, and the one who has the only slot now.
 async fn after_a_session(port: u16) -> [User; 2] {
@@ -107,15 +103,15 @@ async fn script_of_an_ended_session_takes_no_turn_until_its_user_asks() {
     for headers in [SCRIPT, &[SCRIPT, &[("x-token", "a")]].concat()] {
         // The gate then believes that there may be room.
         sleep(Duration::from_secs(3)).await;
-        assert_eq!(status(&mut tab, "/api/kernels", headers).await, 429);
-        assert_eq!(post(&mut tab, "/heartbeat", headers).await.status, 429);
+        assert_eq!(tab.status("/api/kernels", headers).await, 429);
+        assert_eq!(tab.post("/heartbeat", headers).await.status, 429);
         assert_eq!(tab.token, seat);
     }
     let mut third = User::new(port);
     third.queue().await;
     second.leave().await;
     until("the next user is in", async || {
-        assert_eq!(status(&mut tab, "/api/kernels", SCRIPT).await, 429);
+        assert_eq!(tab.status("/api/kernels", SCRIPT).await, 429);
         third.state().await == "seated"
     })
     .await;
@@ -123,7 +119,7 @@ async fn script_of_an_ended_session_takes_no_turn_until_its_user_asks() {
     tab.get("/preau/turn?join=1", SCRIPT).await.unwrap();
     third.leave().await;
     until("the tab is in", async || {
-        status(&mut tab, "/api/kernels", SCRIPT).await == 200
+        tab.status("/api/kernels", SCRIPT).await == 200
     })
     .await;
 }
@@ -181,7 +177,7 @@ async fn chromium_reads_that_the_next_page_ends_the_session() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for the idle limit in Chromium"]
+#[ignore = "release: waits for the idle limit in Chromium"]
 async fn chromium_frees_the_slot_of_a_forgotten_tab_and_keeps_its_text() {
     in_chromium(EDITOR, "forgotten", "idle_s = 15", "").await;
 }

@@ -5,12 +5,12 @@ use std::process::Command;
 
 use jiff::{Timestamp, ToSpan as _};
 use testkit::paths::program;
+use testkit::site::{POOL, REGION};
+use testkit::user::{BROWSER, User};
 use testkit::{Process, Ran, eventually, free_port, until};
 
-use crate::lessons::follow;
 use crate::proxy_process::{Proxy, ProxyProcess, python_environment};
-use crate::site::{POOL, REGION, Site};
-use crate::user::{BROWSER, User};
+use crate::site::Site;
 
 /// A CAS server for Django, which comes as source only, and the framework.
 const CAS_PACKAGES: &[&str] = &[
@@ -37,7 +37,7 @@ async fn users_wait_enter_return_and_see_the_end_of_their_session() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts a CAS server and Chromium"]
+#[ignore = "release: starts a CAS server and Chromium"]
 async fn teacher_who_logs_in_by_cas_while_waiting_goes_first_and_keeps_the_place() {
     let prepare = || python_environment("cas-venv", CAS_PACKAGES);
     let Some(python) = needs::or_skip(tokio::task::spawn_blocking(prepare).await.unwrap()) else {
@@ -73,7 +73,7 @@ async fn teacher_who_logs_in_by_cas_while_waiting_goes_first_and_keeps_the_place
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts Chromium"]
+#[ignore = "release: starts Chromium"]
 async fn newcomers_prove_work_once_an_operator_wants_it() {
     let Some(scripts) = browser_scripts().await else {
         return;
@@ -143,7 +143,7 @@ async fn a_closed_class_reads_when_it_opens_and_a_code_lets_its_user_go_first() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts Chromium"]
+#[ignore = "release: starts Chromium"]
 async fn frames_foreign_forms_long_links_and_locked_telephones_survive_the_queue() {
     let Some(scripts) = browser_scripts().await else {
         return;
@@ -165,7 +165,7 @@ async fn frames_foreign_forms_long_links_and_locked_telephones_survive_the_queue
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits in Chromium for a lesson's time"]
+#[ignore = "release: waits in Chromium for a lesson's time"]
 async fn link_that_is_opened_too_early_outlasts_a_reload_and_works_at_its_time() {
     let Some(scripts) = browser_scripts().await else {
         return;
@@ -183,11 +183,9 @@ async fn link_that_is_opened_too_early_outlasts_a_reload_and_works_at_its_time()
     ));
     let code = made["code"].as_str().unwrap();
     until("the gate knows of lessons", async || {
-        let page = follow(
-            &mut User::new(site.gate(0).port),
-            &format!("/preau/pass?code={code}"),
-        )
-        .await;
+        let page = User::new(site.gate(0).port)
+            .follow(&format!("/preau/pass?code={code}"))
+            .await;
         page.contains("trop tôt")
     })
     .await;

@@ -4,15 +4,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use testkit::paths::repository;
+use testkit::user::User;
 use testkit::{Cluster, Process, eventually};
 
 use crate::site::{Site, run};
-use crate::user::User;
 
 /// Each portal's secret is its name, a hyphen and this.
 pub const SECRET: &str = "0123456789abcdef0123456789abcdef";
-/// Origin of a portal that no test calls.
-pub const PORTAL: &str = "https://ent.example";
 
 /// Returns the settings of the session API for portals, by name and origin, with `more` lines.
 pub fn settings(cluster: &Cluster, more: &str, portals: &[(&str, String)]) -> String {

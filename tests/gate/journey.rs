@@ -8,16 +8,15 @@ use axum::http::Method;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use testkit::paths::repository;
+use testkit::site::{HIGH_RATES, LOG_OUT, PORTAL_URL, QUIZ, RULES};
+use testkit::turnover::{EVERY, queue};
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, Process, free_port, releases, until};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::connected_portal::{PORTAL, is_installed, settings};
-use crate::full::SETTINGS;
-use crate::grace::{LOG_OUT, QUIZ, RULES, post, status};
+use crate::connected_portal::{is_installed, settings};
 use crate::site::Site;
-use crate::turnover::{EVERY, queue};
-use crate::user::{BROWSER, User};
 
 const PHP: &str = "deploy/libraries/php";
 const LOG_IN: &str = "/login/index.php";
@@ -71,7 +70,7 @@ async fn portal_that_marks_no_start_takes_a_late_hand_in_after_an_earlier_result
 
 async fn hand_in_after_an_earlier_result(files: [String; 2]) {
     let cluster = Cluster::start(1).await;
-    let api = settings(&cluster, "", &[("moodle", PORTAL.into())]);
+    let api = settings(&cluster, "", &[("moodle", PORTAL_URL.into())]);
     let site = Site::start_with(cluster, LIMITS, &format!("grace_s = 2\n{api}"), 1, 1).await;
     let (port, _server) = moodle(&site, Some(files)).await;
     let headers = [BROWSER, &[("x-pupil", "lea")]].concat();
@@ -88,10 +87,10 @@ async fn hand_in_after_an_earlier_result(files: [String; 2]) {
     assert_eq!(send(Method::GET, "/mod/quiz/review.php").await, 200);
     // The next pupil gets the only slot, and keeps it by her work.
     let next = [BROWSER, &[("x-pupil", "tom")]].concat();
-    post(&mut User::new(port), LOG_IN, &next).await;
+    User::new(port).post(LOG_IN, &next).await;
     until("the next pupil's turn", async || {
         sleep(EVERY).await;
-        status(&mut User::new(port), QUIZ, &next).await == 200
+        User::new(port).status(QUIZ, &next).await == 200
     })
     .await;
     for _ in 0..2 {
@@ -107,8 +106,8 @@ async fn hand_in_after_an_earlier_result(files: [String; 2]) {
 async fn play(setting: &str) -> Option<Vec<String>> {
     is_installed(&["php"]).then_some(())?;
     let cluster = Cluster::start(1).await;
-    let api = settings(&cluster, "", &[("moodle", PORTAL.into())]);
-    let lines = format!("grace_s = 2\n{setting}\n{SETTINGS}\n{api}{}", RULES[3]);
+    let api = settings(&cluster, "", &[("moodle", PORTAL_URL.into())]);
+    let lines = format!("grace_s = 2\n{setting}\n{HIGH_RATES}\n{api}{}", RULES[3]);
     let mut site = Site::prepare(cluster, LIMITS, &lines, SLOTS, 1).await;
     let files = Some(["moodle.php", "src/Connector.php"].map(shipped));
     let (plain, connected) = (moodle(&site, None).await, moodle(&site, files).await);

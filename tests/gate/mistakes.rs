@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use testkit::paths::repository;
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, free_port};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
@@ -16,7 +17,6 @@ use tokio::time::sleep;
 use crate::proxy_process::{Proxy, ProxyProcess, on_path};
 use crate::site::{Site, run};
 use crate::trial::trial;
-use crate::user::{BROWSER, User};
 
 const PAGE: &str = "/cours/3B?page=2";
 /// A user who has had a free slot before them for this long is harmed.
@@ -149,20 +149,20 @@ fn each_setting_has_a_mistake() {
 }
 
 #[test]
-#[ignore = "long: starts a site for each mistake"]
+#[ignore = "release: starts a site for each mistake"]
 fn wrong_setting_that_harms_users_shows_on_the_empty_portal() {
     let all = SETTINGS.trim().lines().map(Mistake::Setting).collect();
     check_all(Proxy::Nginx, all, 10);
 }
 
 #[test]
-#[ignore = "long: starts a site for each mistake"]
+#[ignore = "release: starts a site for each mistake"]
 fn wrong_line_of_nginx_that_harms_users_shows_on_the_empty_portal() {
     check_all(Proxy::Nginx, wrong_lines(Proxy::Nginx), 4);
 }
 
 #[test]
-#[ignore = "long: starts a site for each mistake"]
+#[ignore = "release: starts a site for each mistake"]
 fn wrong_line_of_an_nginx_that_asks_shows_on_the_empty_portal() {
     check_all(Proxy::NginxAuth, wrong_lines(Proxy::NginxAuth), 15);
 }

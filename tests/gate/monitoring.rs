@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use preau::crowd::Crowd;
 use serde_json::Value;
+use testkit::site::{IDENTITY_HEADER, POOL, REGION};
+use testkit::user::User;
 use testkit::{Process, eventually, free_port};
 use tokio::time::{Instant, sleep};
 
 use crate::proxy_process::{deploy, on_path};
-use crate::site::{IDENTITY_HEADER, POOL, REGION, Site, crowd, run};
-use crate::user::User;
+use crate::site::{Site, crowd, run};
 
 const CAPACITY: usize = 5;
 /// Enough for a queue that outlasts the test.

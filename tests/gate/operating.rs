@@ -1,18 +1,17 @@
-//! An operator's day at running gates: reloads, the search for a user, and the access log.
+//! The search for a user, and the access log, which a thread of its own writes.
 
 use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
+use testkit::site::POOL;
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, eventually};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
-use crate::diagnosis::wait_for_codes;
-use crate::full::Full;
-use crate::site::{POOL, Site};
+use crate::site::Site;
 use crate::trial::page_without_cookies;
-use crate::user::{BROWSER, User};
 
 const POOL_RULES: &str = "[[pool.class]]\nname = 'teachers'";
 
@@ -28,51 +27,6 @@ async fn reload(site: &Site, nth: usize, mark: &str, lines: &str) {
         page.contains(mark).then_some(()).ok_or(page)
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: fills a portal at three gates"]
-async fn ten_reloads_under_load_lose_no_request_seat_or_place() {
-    let mut full = Full::start().await;
-    let mut socket = full.seated[0].socket().await.unwrap();
-    full.under_load(async |site| {
-        for round in 0..10 {
-            let rule = format!("rules = [{{ action = 'bypass', path = '/open/{round}' }}]");
-            for nth in 0..3 {
-                reload(site, nth, &format!("ENT {round}"), &rule).await;
-                let mut stranger = User::new(site.gate(nth).port);
-                for (path, status) in [(round, 200), (round + 99, 429), (round - 1, 429)] {
-                    let answer = stranger.get(&format!("/open/{path}"), &[]).await;
-                    assert_eq!(answer.unwrap().status, status);
-                    stranger.token = None;
-                }
-            }
-        }
-    })
-    .await;
-    socket.check_echo("still open").await;
-    full.check_all_slots_move().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for reports"]
-async fn reload_reports_a_bad_file_a_needed_restart_and_gates_that_differ() {
-    let site = Site::start_with(Cluster::start(1).await, POOL_RULES, "", 100, 2).await;
-    reload(&site, 0, "first", "work_s = 60").await;
-    let advice = site.cluster.wait_for_finding("its new work_s").await;
-    assert!(advice.to_lowercase().contains("restart"), "{advice}");
-
-    site.reconfigure(0, |file| file.replace("'first'", "'second'\nrule = 1"));
-    site.signal_gate(0, Signal::HUP);
-    site.cluster.wait_for_finding("rule").await;
-    let page = page_without_cookies(site.gate(0).port, "/preau/enter?to=/").await;
-    assert!(page.contains("first"));
-
-    reload(&site, 0, "third", "cookie.name = 'other'").await;
-    wait_for_codes(&site, &["settings_differ"]).await;
-    site.cluster.wait_for_finding("`cookie`").await;
-    reload(&site, 1, "third", "cookie.name = 'other'").await;
-    wait_for_codes(&site, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,14 +12,14 @@ use crate::proxy_process::{Proxy, ProxyProcess, on_path};
 use crate::site::run;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: each gate drains for 7 s"]
+#[ignore = "release: each gate drains for 7 s"]
 async fn rolling_restart_behind_a_balancer_without_retries_loses_no_request() {
     let Some(haproxy) = Proxy::Haproxy.find_or_skip().await else {
         return;
     };
     let mut full = Full::start().await;
     let balancer = ProxyProcess::plain_haproxy(&haproxy, &full.site, "").await;
-    for user in full.seated.iter_mut().chain(&mut full.waiting) {
+    for user in full.users.seated.iter_mut().chain(&mut full.users.waiting) {
         user.at(balancer.port);
     }
     full.under_load(async |site| {
@@ -32,11 +32,11 @@ async fn rolling_restart_behind_a_balancer_without_retries_loses_no_request() {
         }
     })
     .await;
-    full.check_all_slots_move().await;
+    full.users.check_all_slots_move().await;
 }
 
 #[test]
-#[ignore = "long: every look-up takes 5 s"]
+#[ignore = "release: every look-up takes 5 s"]
 fn nodes_and_gates_find_each_other_by_slow_late_and_failing_names() {
     let unshare = || {
         let mut command = without_settings(Command::new("unshare"));

@@ -3,21 +3,21 @@
 use std::time::{Duration, Instant};
 
 use testkit::network::{Links, NODES, Proxies};
+use testkit::site::{HIGH_RATES, POOL, PORTAL_URL};
+use testkit::turnover::Turnover;
+use testkit::user::User;
 use testkit::within;
 use tokio::time::sleep;
 
-use crate::connected_portal::{PORTAL, settings};
-use crate::full::SETTINGS;
+use crate::connected_portal::settings;
 use crate::proxy_process::Proxy;
-use crate::site::{POOL, Site, caller, secure_cluster};
-use crate::turnover::{Turnover, Visits};
-use crate::user::User;
+use crate::site::{Site, caller, secure_cluster};
 
 const SLOTS: usize = 12;
 const TTL: Duration = Duration::from_secs(15);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: outlasts three leases"]
+#[ignore = "release: outlasts three leases"]
 async fn full_region_starts_outlasts_its_leases_and_obeys_a_pause() {
     // One after the other, they would mostly sleep.
     let runtime = tokio::runtime::Handle::current();
@@ -42,10 +42,16 @@ async fn region_at(round_trip: Duration) {
             .delay(from.clone(), to.clone(), round_trip / 2, Duration::ZERO);
         proxies.links.lose(from, to, 2);
     }
-    let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let api = settings(&cluster, "", &[("portal", PORTAL_URL.into())]);
     let pool = format!("ttl_ms = {}\n[pool.session]\nidle_s = 600", TTL.as_millis());
-    let mut site =
-        Site::prepare(cluster, &pool, &format!("{tls}{SETTINGS}\n{api}"), SLOTS, 2).await;
+    let mut site = Site::prepare(
+        cluster,
+        &pool,
+        &format!("{tls}{HIGH_RATES}\n{api}"),
+        SLOTS,
+        2,
+    )
+    .await;
     let began = Instant::now();
     site.spawn_gates_behind(&proxies);
     for gate in site.gates() {
@@ -61,12 +67,17 @@ async fn region_at(round_trip: Duration) {
     let leases =
         async || Vec::from_iter(site.cluster.leases(POOL).await.iter().map(|it| it.lease_id));
     let (first_leases, balancer) = (leases().await, Proxy::Haproxy.start(&haproxy, &site).await);
-    let mut users = Turnover::start(&site, balancer.port, 2 * SLOTS as u64);
-    let (began, visits) = (Instant::now(), || Visits(site.portal.visits()));
+    let mut users = Turnover::start(
+        &site.portal,
+        balancer.port,
+        site.api_ports(),
+        2 * SLOTS as u64,
+    );
+    let began = Instant::now();
     sleep(3 * TTL).await;
-    let mean = visits().mean_users(began + TTL, began + 3 * TTL);
+    let mean = users.visits().mean_users(began + TTL, began + 3 * TTL);
     println!("{round_trip:?}: ready in {ready:.1?}, {mean:.1} of {SLOTS} slots in use");
-    assert!(visits().longest_stall(began, began + 3 * TTL) < TTL);
+    assert!(users.visits().longest_stall(began, began + 3 * TTL) < TTL);
     assert!(mean * 2.0 > SLOTS as f64);
     assert_eq!(site.cluster.findings(), Ok(vec![]), "{round_trip:?}");
     assert_eq!(users.take_harm(), (vec![], vec![]), "{round_trip:?}");
@@ -77,8 +88,8 @@ async fn region_at(round_trip: Duration) {
     sleep(2 * round_trip + Duration::from_secs(3)).await;
     let paused = Instant::now();
     sleep(TTL / 2).await;
-    assert_eq!(visits().admissions(paused, Instant::now()).len(), 0);
-    assert!(visits().most_users() <= SLOTS);
+    assert_eq!(users.visits().admissions(paused, Instant::now()).len(), 0);
+    assert!(users.visits().most_users() <= SLOTS);
     let (refused, told) = users.take_harm();
     let reads_pause = |it: &String| it.ends_with("a waiting user is paused");
     assert!(refused.is_empty(), "{refused:?}");

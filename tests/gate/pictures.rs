@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use testkit::site::{LOG_OUT, RULES};
+use testkit::user::{APP, BROWSER, FRAME, IMAGE, User, attribute};
 use tokio::time::sleep;
 
 use crate::browser::nginx;
-use crate::grace::{FRAME, LOG_OUT, RULES, look_until, post, status};
 use crate::site::Site;
-use crate::user::{APP, BROWSER, IMAGE, User, attribute};
 
 /// More than the default of `ticket_burst`.
 const PICTURES: usize = 80;
@@ -59,7 +59,7 @@ async fn logout_that_came_with_pictures_leaves_no_place() {
     let (site, first, _second) = full_after_a_logout().await;
     let logout = async {
         sleep(HELD_AFTER).await;
-        status(&mut first.clone(), LOG_OUT, FRAME).await
+        first.clone().status(LOG_OUT, FRAME).await
     };
     assert_eq!(
         tokio::join!(pictures(&first), logout),
@@ -76,7 +76,7 @@ async fn picture_of_a_closed_tab_leaves_no_place() {
     let connection = first.begin("/logo.png", headers).await;
     sleep(HELD_AFTER).await;
     // The gate takes an orderly close right after a request for a half-close.
-    connection.set_zero_linger().unwrap();
+    connection.as_tcp().unwrap().set_zero_linger().unwrap();
     drop(connection);
     assert_eq!(places(&site).await, 0);
 }
@@ -88,19 +88,19 @@ async fn script_that_hands_in_late_leaves_no_place() {
     let [mut first, mut second] = [(); 2].map(|()| User::new(site.gate(0).port));
     first.get_in().await;
     sleep(Duration::from_secs(20)).await;
-    look_until(&first, "over").await;
+    first.look_until("over").await;
     second.get_in().await;
     sleep(Duration::from_secs(3)).await;
     let seat = first.token.clone();
-    assert_eq!(post(&mut first, "/save", APP).await.status, 429);
+    assert_eq!(first.post("/save", APP).await.status, 429);
     assert_eq!((places(&site).await, &first.token), (0, &seat));
     second.leave().await;
-    assert_eq!(post(&mut first, "/save", APP).await.status, 200);
+    assert_eq!(first.post("/save", APP).await.status, 200);
 }
 
 /// Loads the pictures of a page at once, and returns their statuses.
 async fn pictures(user: &User) -> Vec<u16> {
-    join_all((0..PICTURES).map(async |_| status(&mut user.clone(), "/logo.png", IMAGE).await)).await
+    join_all((0..PICTURES).map(async |_| user.clone().status("/logo.png", IMAGE).await)).await
 }
 
 async fn places(site: &Site) -> u64 {

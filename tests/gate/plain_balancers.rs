@@ -4,15 +4,14 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use testkit::turnover::queue;
+use testkit::user::{APP, User};
 use tokio::time::sleep;
 
-use crate::failover::Region;
-use crate::grace::{post, status};
 use crate::half_failures::cut_behind_gates;
 use crate::proxy_process::{Proxy, ProxyProcess};
+use crate::region::Region;
 use crate::site::{Gate, caller};
-use crate::turnover::queue;
-use crate::user::{APP, User};
 
 /// By default, HAProxy drops a server after three failed checks.
 const BALANCERS: [&str; 3] = ["default-server fall 1", "option forwardfor", "mode tcp"];
@@ -24,10 +23,10 @@ const FORM: &[(&str, &str)] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: each fault takes 20 s"]
+#[ignore = "release: each fault takes 20 s"]
 async fn seated_users_outlast_a_cut_gate_and_a_short_cut_behind_all_gates() {
     let haproxy = Proxy::Haproxy.find_or_skip().await;
-    let Some((haproxy, mut region)) = haproxy.zip(Region::start(3).await) else {
+    let Some((haproxy, mut region)) = haproxy.zip(Region::start("").await) else {
         return;
     };
     let balancers = BALANCERS.map(|it| ProxyProcess::plain_haproxy(&haproxy, &region.site, it));
@@ -59,7 +58,7 @@ async fn seated_users_outlast_a_cut_gate_and_a_short_cut_behind_all_gates() {
             region.heal().await;
         }
         // No gate can confirm a logout during this cut.
-        region.users.set_held(true);
+        region.watch.users.set_held(true);
         sleep(CHECK_EVERY * 2).await;
         cut_behind_gates(&mut region, 8).await;
     };
@@ -67,14 +66,14 @@ async fn seated_users_outlast_a_cut_gate_and_a_short_cut_behind_all_gates() {
         () = faults => {}
         _ = join_all(tabs) => {}
     }
-    assert_eq!(region.users.take_harm(), (vec![], vec![]));
+    assert_eq!(region.watch.users.take_harm(), (vec![], vec![]));
 }
 
 /// Sends forms without end, and follows as many redirects as a browser does.
 async fn keep_saving(mut tab: User, balancer: &str) {
     let mut redirects = 0;
     loop {
-        let answer = post(&mut tab, "/save", FORM).await;
+        let answer = tab.post("/save", FORM).await;
         if answer.status == 307 && answer.header("location") == "/save" && redirects < 20 {
             redirects += 1;
         } else {
@@ -92,7 +91,7 @@ async fn notice_of_pause(gate: &Gate, mut pupil: User) -> Duration {
     let checks = async {
         loop {
             let asked = Instant::now();
-            if status(&mut balancer, "/readyz", &[]).await != 200 {
+            if balancer.status("/readyz", &[]).await != 200 {
                 break;
             }
             passed.set(asked);

@@ -8,13 +8,14 @@ use client::tokens::Kind;
 use preau::crowd::Crowd;
 use rustix::process::Resource;
 use testkit::eventually;
+use testkit::portal::{PIECE, PIECES, UNGATED, id};
+use testkit::site::{COOKIE_NAME, POOL};
+use testkit::user::{APP, Answer, BROWSER, IMAGE, User};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::sleep;
 
-use crate::portal::{PIECE, PIECES, UNGATED, id};
 use crate::proxy_process::Proxy;
-use crate::site::{COOKIE_NAME, POOL, Site, check, crowd};
-use crate::user::{APP, Answer, BROWSER, IMAGE, User};
+use crate::site::{Site, check, crowd};
 
 /// Longest time by which a user may overtake another, in seconds. Users whose turn has come are in only at their next
 /// poll.
@@ -29,37 +30,37 @@ async fn nginx_lets_only_admitted_users_through() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: hundreds of users"]
+#[ignore = "release: hundreds of users"]
 async fn haproxy_lets_only_admitted_users_through() {
     check_proxy(Proxy::Haproxy, 300, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: hundreds of users"]
+#[ignore = "release: hundreds of users"]
 async fn caddy_lets_only_admitted_users_through() {
     check_proxy(Proxy::Caddy, 300, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: hundreds of users"]
+#[ignore = "release: hundreds of users"]
 async fn envoy_lets_only_admitted_users_through() {
     check_proxy(Proxy::Envoy, 300, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: hundreds of users"]
+#[ignore = "release: hundreds of users"]
 async fn traefik_lets_only_admitted_users_through() {
     check_proxy(Proxy::Traefik, 300, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: hundreds of users"]
+#[ignore = "release: hundreds of users"]
 async fn apache_lets_only_admitted_users_through() {
     check_proxy(Proxy::Apache, 300, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: hundreds of users"]
+#[ignore = "release: hundreds of users"]
 async fn each_proxy_that_asks_lets_only_admitted_users_through() {
     for proxy in Proxy::ASKING {
         check_proxy(proxy, 300, 50).await;

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use testkit::site::{POOL, REGION};
+use testkit::user::{BROWSER, User};
 use testkit::{Process, free_port, until};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
@@ -12,8 +14,7 @@ use tokio::task::block_in_place;
 
 use crate::proxy_process::{deploy, on_path, with_ports};
 use crate::shipped_files::check_active_sockets;
-use crate::site::{POOL, REGION, Site, run};
-use crate::user::{BROWSER, User};
+use crate::site::{Site, run};
 use crate::wiki::{DOKUWIKI, prepare_wiki};
 
 const SLOTS: usize = 10;

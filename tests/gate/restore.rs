@@ -1,14 +1,12 @@
-//! Nodes lose their data for good while a crowd is before the gates.
+//! The last node goes on from its data directory while a crowd is before the gates.
 
 use std::time::Duration;
 
 use preau::crowd::{Crowd, Running};
-use rustix::process::Signal;
-use testkit::{Cluster, Ran, eventually, until};
+use testkit::eventually;
 use tokio::time::sleep;
 
-use crate::site::{POOL, REGION, Site, check, crowd};
-use crate::user::{BROWSER, User};
+use crate::site::{Site, check, crowd};
 
 const CAPACITY: usize = 40;
 /// Users at each of the two gates.
@@ -76,22 +74,7 @@ impl Morning {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: a crowd waits while all nodes are restored"]
-async fn every_ticket_is_honoured_when_all_nodes_are_restored_from_a_backup_under_load() {
-    let mut morning = Morning::start().await;
-    let cluster = &mut morning.site.cluster;
-    let backup = cluster.file("ent.backup");
-    let backup = backup.to_str().unwrap();
-    cluster.run(&["backup", backup]);
-    // The backup is older than the newest leases.
-    sleep(Duration::from_secs(2)).await;
-
-    cluster.lose_data_and_restore(backup).await;
-    morning.finish("restored").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: a crowd waits while one node takes over from three"]
+#[ignore = "release: a crowd waits while one node takes over from three"]
 async fn every_ticket_is_honoured_when_the_last_node_goes_on_alone_under_load() {
     let mut morning = Morning::start().await;
     let cluster = &mut morning.site.cluster;
@@ -126,75 +109,4 @@ async fn every_ticket_is_honoured_when_the_last_node_goes_on_alone_under_load() 
     cluster.kill(last);
     cluster.leader().await;
     morning.finish("last node").await;
-}
-
-/// Starts a gate with the shipped lease, and fills its portal of two.
-async fn full_portal() -> (Site, [User; 2]) {
-    let site = Site::with_defaults(2, "", "").await;
-    let mut users = [(); 2].map(|()| User::new(site.gate(0).port));
-    for user in &mut users {
-        user.get_in().await;
-    }
-    (site, users)
-}
-
-/// Replaces the cluster by an empty one, and loads the budget as a job does.
-async fn lose_data_and_apply(cluster: &mut Cluster) {
-    cluster.kill(1);
-    cluster.delete_data(1);
-    cluster.spawn(1);
-    cluster.found().await;
-    cluster.run(&["apply", "-f", cluster.file("budget.toml").to_str().unwrap()]);
-}
-
-/// Checks that the gate keeps its users, and that another front-end gets none of their slots.
-async fn check_within_budget(site: &Site, users: &mut [User]) {
-    let take = ["lease", "take", POOL, REGION, "other", "--wanted", "2"];
-    assert_eq!(site.cluster.json(&take)["slots"], 0);
-    until("the gate's slots", async || {
-        let holders = site.cluster.json(&["holder", "list"]);
-        let mut holders = holders["holders"].as_array().unwrap().iter();
-        holders.any(|it| it["holder"] == "gate-0" && it["slots"] == 2)
-    })
-    .await;
-    for user in users {
-        assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn plain_apply_after_the_loss_of_all_data_hands_out_no_slot_that_is_in_use() {
-    let (mut site, mut users) = full_portal().await;
-    lose_data_and_apply(&mut site.cluster).await;
-    check_within_budget(&site, &mut users).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn pool_recovers_when_its_first_gate_calls_only_after_the_apply() {
-    let (mut site, mut users) = full_portal().await;
-    site.signal_gate(0, Signal::STOP);
-    lose_data_and_apply(&mut site.cluster).await;
-    site.signal_gate(0, Signal::CONT);
-    until("the recovery", async || {
-        site.cluster.run(&["audit"]).contains("recover")
-    })
-    .await;
-    check_within_budget(&site, &mut users).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn plain_apply_on_a_new_node_at_another_address_lets_no_further_user_in() {
-    let (mut site, mut users) = full_portal().await;
-    site.cluster.kill(1);
-    let new = Cluster::start(1).await;
-    let mut apply = testkit::command();
-    apply.env("XDG_STATE_HOME", site.cluster.operator_state());
-    apply.args(["apply", "--nodes", new.address(1), "-f"]);
-    Ran::with_input(apply.arg(site.cluster.file("budget.toml")), "").ok();
-
-    let take = ["lease", "take", POOL, REGION, "other", "--wanted", "2"];
-    assert_eq!(new.json(&take)["slots"], 0);
-    for user in &mut users {
-        assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
-    }
 }

@@ -7,11 +7,11 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use testkit::Cluster;
+use testkit::user::User;
 use tokio::net::TcpListener;
 
 use crate::applications::in_chromium;
 use crate::site::Site;
-use crate::user::User;
 
 const PAGES: &str = "script.mjs";
 const WINDOW: &[(&str, &str)] = &[

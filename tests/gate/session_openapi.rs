@@ -8,12 +8,13 @@ use std::sync::Mutex;
 use axum::http::Method;
 use serde_json::{Value, json};
 use testkit::paths::repository;
+use testkit::site::{POOL, PORTAL_URL};
+use testkit::user::User;
 use testkit::{Cluster, eventually};
 
-use crate::connected_portal::{PORTAL, SECRET, settings};
+use crate::connected_portal::{SECRET, settings};
 use crate::proxy_process::python_environment;
-use crate::site::{POOL, Site, run};
-use crate::user::User;
+use crate::site::{Site, run};
 
 const PACKAGES: &[&str] = &[
     "openapi-core==0.23.1",
@@ -83,7 +84,7 @@ async fn session_api_answers_as_its_openapi_file_says() {
         return;
     };
     let cluster = Cluster::start(1).await;
-    let settings = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let settings = settings(&cluster, "", &[("portal", PORTAL_URL.into())]);
     let settings = format!("fencing = false\n{settings}");
     let mut site = Site::start_with(cluster, "", &settings, 1, 1).await;
     let portal = Portal {

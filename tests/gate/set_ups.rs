@@ -3,14 +3,13 @@
 use std::process::Command;
 use std::time::Duration;
 
+use testkit::user::{APP, BROWSER, User, fill};
 use testkit::{Cluster, Process, free_port, until};
 use tokio::time::sleep;
 
-use crate::grace::{fill, status};
 use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::site::Site;
 use crate::trial::trial;
-use crate::user::{APP, BROWSER, User};
 
 async fn two_gates(slots: usize, upstreams: Option<[u16; 2]>) -> Site {
     let mut site = Site::prepare(Cluster::start(1).await, "", "", slots, 2).await;
@@ -90,7 +89,7 @@ async fn balancer_that_checks_the_portal_keeps_the_gates_of_a_full_one() {
     ] {
         let balancer = ProxyProcess::plain_haproxy(&haproxy, &site, lines).await;
         until("the checks pass", async || {
-            status(pupil.at(balancer.port), "/", BROWSER).await == 200
+            pupil.at(balancer.port).status("/", BROWSER).await == 200
         })
         .await;
         balancers.push(balancer);
@@ -99,19 +98,16 @@ async fn balancer_that_checks_the_portal_keeps_the_gates_of_a_full_one() {
     sleep(Duration::from_secs(14)).await;
     for _ in 0..10 {
         for balancer in &balancers {
-            assert_eq!(status(pupil.at(balancer.port), "/", BROWSER).await, 200);
+            assert_eq!(pupil.at(balancer.port).status("/", BROWSER).await, 200);
         }
-        assert_eq!(
-            status(&mut User::new(site.gate(0).port), "/", APP).await,
-            429
-        );
-        assert_eq!(status(&mut next, "/", &[]).await, 429);
+        assert_eq!(User::new(site.gate(0).port).status("/", APP).await, 429);
+        assert_eq!(next.status("/", &[]).await, 429);
         sleep(Duration::from_secs(1)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: makes four trials"]
+#[ignore = "release: makes four trials"]
 async fn trial_names_a_balancer_that_takes_refusals_for_failures() {
     let (site, wanted) = (
         two_gates(100, None).await,
@@ -134,7 +130,7 @@ async fn trial_names_a_balancer_that_takes_refusals_for_failures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: a rate limit slows a trial"]
+#[ignore = "release: a rate limit slows a trial"]
 async fn trial_meets_a_cache_a_rate_limit_and_a_silent_gate() {
     let site = two_gates(100, None).await;
     let cache = "proxy_cache pages; proxy_cache_valid 200 1m; proxy_no_cache $http_cookie;

@@ -6,13 +6,14 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::process::Signal;
+use testkit::site::{POOL, REGION};
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, Ran, eventually, until, write_secret};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use crate::proxy_process::deploy;
-use crate::site::{POOL, REGION, Site};
-use crate::user::{BROWSER, User};
+use crate::site::Site;
 
 const CAPACITY: usize = 4;
 

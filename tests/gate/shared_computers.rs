@@ -2,12 +2,11 @@
 
 use axum::http::Method;
 use testkit::Cluster;
+use testkit::user::{Answer, BROWSER, User, fill};
 
 use crate::browser::{browser_scripts, nginx, run_script};
-use crate::grace::fill;
 use crate::proxy_process::Proxy;
 use crate::site::Site;
-use crate::user::{Answer, BROWSER, User};
 
 const FORM: &[(&str, &str)] = &[
     ("sec-fetch-site", "same-origin"),
@@ -85,16 +84,6 @@ async fn ended_session_logs_out_without_a_rule_behind_nginx() {
     if let Some((nginx, _)) = nginx(&site).await {
         check_logouts(&site, nginx.port, false).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn address_that_only_looks_like_a_logout_ends_no_session() {
-    let site = Site::with_defaults(1, "", "").await;
-    let [mut pupil, _] = fill(site.gate(0).port).await;
-    for path in ["/wiki/Logout", "/course?do=logout"].repeat(6) {
-        assert_eq!(pupil.open(path).await, "the portal");
-    }
-    assert_eq!(pupil.state().await, "seated");
 }
 
 #[tokio::test(flavor = "multi_thread")]

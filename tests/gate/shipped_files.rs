@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use axum::http::Method;
 use futures_util::future::{join_all, select_all};
 use rustix::process::Signal;
+use testkit::portal::UNGATED;
+use testkit::site::POOL;
+use testkit::user::{BROWSER, User};
 use testkit::{TIMEOUT, eventually, free_port, until};
 use tokio::time::{sleep, timeout};
 
-use crate::grace::status;
-use crate::portal::UNGATED;
 use crate::proxy_process::{Proxy, ProxyProcess, deploy};
-use crate::site::{POOL, Site};
-use crate::user::{BROWSER, User};
+use crate::site::Site;
 
 /// The password `secret` of the user `prof`, as bcrypt.
 const HASH: &str = "$2y$04$fVo6VwgFHp1J0bisfJ.SK.tcIcTQkIFaoHEJAUY0Omace5CXrwdnC";
@@ -107,7 +107,7 @@ async fn own_route_in_the_shipped_file_keeps_its_password_and_serves_no_waiting_
         };
         assert_eq!(pupil.at(running.port).open("/").await, "the portal");
         let before = site.portal.requests().total;
-        let admin = status(&mut pupil, "/admin/", BROWSER).await;
+        let admin = pupil.status("/admin/", BROWSER).await;
         assert!([401, 403].contains(&admin), "{proxy:?}: {admin}");
         assert_eq!(site.portal.requests().total, before, "{proxy:?}");
 
@@ -134,8 +134,8 @@ async fn traefik_applies_the_portals_own_routers_behind_the_gate() {
     .await;
     let mut pupil = User::new(site.gate(0).port);
     assert_eq!(pupil.open("/index.php").await, "the portal");
-    assert_eq!(status(&mut pupil, "/admin/", BROWSER).await, 401);
-    assert_eq!(status(&mut pupil, "/admin/", &[PASSWORD]).await, 200);
+    assert_eq!(pupil.status("/admin/", BROWSER).await, 401);
+    assert_eq!(pupil.status("/admin/", &[PASSWORD]).await, 200);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -239,7 +239,7 @@ async fn user_of_a_websocket_keeps_her_slot_behind_every_shipped_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts six proxies, and waits for their health checks"]
+#[ignore = "release: starts six proxies, and waits for their health checks"]
 async fn each_proxy_passes_over_a_frozen_gate_and_sends_no_form_twice() {
     const FORMS: u64 = 20;
     let mut site = Site::start(100, 3).await;
@@ -360,7 +360,7 @@ async fn access_log_gets_no_code_of_a_pass() {
         assert!(back.contains(code), "{back}");
         user.open(&back).await;
         until("a page", async || {
-            status(&mut user, "/last-page", BROWSER).await == 200
+            user.status("/last-page", BROWSER).await == 200
         })
         .await;
         let log = eventually("the log has the last page", || async {

@@ -12,17 +12,9 @@ use testkit::{Cluster, Process, eventually, free_port, until, without_settings};
 
 pub use needs::run;
 
-use crate::portal::{Portal, UNGATED};
-use crate::user::User;
-
-pub const POOL: &str = "ent";
-pub const REGION: &str = "normandie";
-/// Name of the gate's cookie before a portal on plain HTTP.
-pub const COOKIE_NAME: &str = "preau-ent";
-
-/// Header and secret by which the portal's login identifies people.
-pub const IDENTITY_HEADER: &str = "x-preau-identity";
-pub const IDENTITY_SECRET: &str = "a secret that the login and the gates share";
+use testkit::portal::{Portal, UNGATED};
+use testkit::site::{IDENTITY_HEADER, IDENTITY_SECRET, POOL, REGION};
+use testkit::user::User;
 
 /// The book's limit for a gate to stop.
 const STOPS_WITHIN: Duration = Duration::from_secs(42);
@@ -148,7 +140,7 @@ impl Site {
         testkit::write_secret(cluster.file("identity"), IDENTITY_SECRET);
 
         let mut this = Self {
-            portal: Portal::start(&cluster.file("keys")).await,
+            portal: Portal::start(&cluster.file("keys")),
             cluster,
             env: Vec::new(),
             gates: Vec::new(),
@@ -172,6 +164,10 @@ impl Site {
 
     pub fn gates(&self) -> &[Gate] {
         &self.gates
+    }
+
+    pub fn api_ports(&self) -> Vec<u16> {
+        Vec::from_iter(self.gates.iter().map(|gate| gate.api_port))
     }
 
     fn configure(&self, nth: usize, settings: &str) {
@@ -209,18 +205,6 @@ impl Site {
         std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
-    /// Lets a stopped gate find that its machine has rebooted.
-    pub fn reboot_gate(&self, nth: usize) {
-        // To the gate, a reboot is a lease file with the id of another clock.
-        let path = self.gate_file(nth, "lease");
-        let file = std::fs::read_to_string(&path).unwrap();
-        let (content, _checksum) = file.trim_end().rsplit_once('\n').unwrap();
-        let (head, tail) = content.split_once(r#""clock":""#).unwrap();
-        let content = format!(r#"{head}"clock":"earlier-{tail}"#);
-        let checksum = crc32c::crc32c(content.as_bytes());
-        std::fs::write(path, format!("{content}\n{checksum}\n")).unwrap();
-    }
-
     /// Puts a stopped gate before another portal.
     pub fn set_upstream(&self, nth: usize, url: &str) {
         let own = format!("\"http://127.0.0.1:{}\"", self.portal.port);
@@ -241,13 +225,7 @@ impl Site {
     }
 
     pub async fn metric_at(&self, nth: usize, name: &str) -> Option<u64> {
-        let answer = User::new(self.gate(nth).admin_port)
-            .get("/metrics", &[])
-            .await;
-        let text = String::from_utf8(answer.ok()?.body.into()).ok()?;
-        let start = format!("preau_gate_{name} ");
-        let value = text.lines().find_map(|line| line.strip_prefix(&start))?;
-        value.trim_end_matches(".0").parse().ok()
+        testkit::site::metric(self.gate(nth).admin_port, name).await
     }
 
     /// Waits until a metric of all running gates adds up to a number.
@@ -321,7 +299,7 @@ impl Site {
             .args(["gate", "--config"])
             .arg(self.gate_file(nth, "toml"))
             .envs(self.env.clone())
-            .env("TEST_FAULTS", self.gate_file(nth, "faults"))
+            .env("TEST_HUNG_DISK", self.gate_file(nth, "hung"))
             .env("TEST_END", caller(nth).to_string());
         let process = Process::start_with(&mut command, &log, change).unwrap();
         let before = self.gates[nth].process.replace(process);
@@ -364,7 +342,6 @@ impl Site {
         let threads = std::env::var("TOKIO_WORKER_THREADS").unwrap_or("8".into());
         self.env = vec![
             ("LD_PRELOAD", libraries.join(":")),
-            ("TEST_PORTAL_PORT", self.portal.port.to_string()),
             ("TOKIO_WORKER_THREADS", threads),
         ];
         for nth in 0..self.gates.len() {
@@ -375,18 +352,13 @@ impl Site {
         }
     }
 
-    /// Begins or ends a fault of `faults.c`, at a gate behind proxies.
-    pub fn set_fault(&self, nth: usize, fault: &str, is_on: bool) {
-        let file = self.gate_file(nth, &format!("faults.{fault}"));
-        match is_on {
+    /// Lets the disk of a gate behind proxies hang, or brings it back.
+    pub fn set_disk_hung(&self, nth: usize, hangs: bool) {
+        let file = self.gate_file(nth, "hung");
+        match hangs {
             true => std::fs::write(file, "").unwrap(),
             false => std::fs::remove_file(file).unwrap(),
         }
-    }
-
-    /// Gives a stopped gate the name of another one.
-    pub fn rename_gate(&self, nth: usize, other: usize) {
-        self.set_gate_name(nth, &format!("gate-{other}"));
     }
 
     /// Gives a stopped gate, which still has its first name, this one.
@@ -414,13 +386,7 @@ impl Site {
 
     /// Waits until `/readyz` of a gate answers with a status.
     pub async fn wait_for_readyz(&self, nth: usize, wanted: u16) {
-        let operator = User::new(self.gate(nth).admin_port);
-        eventually("the status of /readyz", || async {
-            let answer = operator.clone().get("/readyz", &[]).await?;
-            let status = answer.status.as_u16();
-            (status == wanted).then_some(()).ok_or(format!("{status}"))
-        })
-        .await;
+        testkit::site::wait_for_readyz(self.gate(nth).admin_port, wanted).await;
     }
 
     pub fn gate_file(&self, nth: usize, what: &str) -> PathBuf {

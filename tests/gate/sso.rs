@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use testkit::user::User;
 use testkit::{Process, eventually, free_port};
 use tokio::time::sleep;
 
 use crate::browser::{browser_scripts, run_script};
 use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::site::{Site, run};
-use crate::user::User;
 
 /// Settings of the guide `docs/src/how-to/sso.md`.
 const GUIDE: &str = concat!(
@@ -64,7 +64,7 @@ async fn pupil_logs_in_works_past_her_limit_and_logs_out_of_a_full_ent_while_a_g
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts SAML and CAS servers and Chromium"]
+#[ignore = "release: starts SAML and CAS servers and Chromium"]
 async fn slow_login_keeps_its_place_and_logout_passes_after_the_session_has_ended() {
     // A loan's seat expires with the sessions' limit, so that must outlast the slow login.
     if let Some((_site, ent)) = Ent::start(SAML_AND_CAS, 3 * SESSION_S).await {
@@ -73,7 +73,7 @@ async fn slow_login_keeps_its_place_and_logout_passes_after_the_session_has_ende
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts an OpenID Connect provider, Apache and Chromium"]
+#[ignore = "release: starts an OpenID Connect provider, Apache and Chromium"]
 async fn openid_connect_leaves_no_account_open_for_the_next_pupil_in_a_full_ent() {
     // The script ends the sessions, so that no step races against a limit.
     if let Some((_site, ent)) = Ent::start(OPENID_CONNECT, 3600).await {

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::grace::LOGOUT;
+use testkit::request_kinds::{self, Kind};
+use testkit::site::{LOGOUT, POOL};
+use testkit::user::{BROWSER, User};
+
 use crate::proxy_process::Proxy;
-use crate::request_kinds::{self, Kind};
-use crate::site::{POOL, Site};
-use crate::user::{BROWSER, User};
+use crate::site::Site;
 
 const RULES: &str = r#"
 credentials = [{ header = "X-App-Token" }]
@@ -27,7 +28,7 @@ async fn gate_changes_no_request_and_lets_no_waiting_user_browse() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts ten proxies"]
+#[ignore = "release: starts ten proxies"]
 async fn proxies_change_no_request_and_let_no_waiting_user_browse() {
     let site = Site::with_defaults(50, "", RULES).await;
     let (mut running, mut ways) = (Vec::new(), Vec::new());

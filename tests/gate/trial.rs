@@ -3,15 +3,15 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use testkit::site::{HIGH_RATES, POOL, REGION};
+use testkit::user::{APP, BROWSER, IMAGE, User, attribute};
 use testkit::{Cluster, eventually};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use crate::diagnosis::codes;
-use crate::full::SETTINGS;
 use crate::proxy_process::{Proxy, ProxyProcess};
-use crate::site::{POOL, REGION, Site, secure_cluster};
-use crate::user::{APP, BROWSER, IMAGE, User, attribute};
+use crate::site::{Site, secure_cluster};
 
 /// Returns what a trial visit has checked, or the problems that it has found.
 pub fn trial(site: &Site, port: u16, path: &str) -> Result<String, String> {
@@ -26,7 +26,7 @@ pub fn trial(site: &Site, port: u16, path: &str) -> Result<String, String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts ten proxies"]
+#[ignore = "release: starts ten proxies"]
 async fn trial_meets_every_gate_behind_each_proxy() {
     let site = Site::start_with(Cluster::start(1).await, "", "", 200, 3).await;
     site.wait_until_met().await;
@@ -146,7 +146,7 @@ async fn full_site(
 ) -> Option<(Site, ProxyProcess, Vec<User>)> {
     let nginx = Proxy::Nginx.find_or_skip().await?;
     let pool = "[[pool.class]]\nname = 'teachers'\n[pool.session]\nidle_s = 600";
-    let mut site = Site::start_with(Cluster::start(1).await, pool, SETTINGS, 5, 1).await;
+    let mut site = Site::start_with(Cluster::start(1).await, pool, HIGH_RATES, 5, 1).await;
     let mut seated = Vec::from_iter((0..5).map(|_| User::new(site.gate(0).port)));
     join_all(seated.iter_mut().map(User::get_in)).await;
     // The lease file learns of the sessions with the next report.

@@ -8,12 +8,12 @@ use axum::extract::Request;
 use axum::response::{Html, IntoResponse as _, Redirect};
 use futures_util::future::join_all;
 use serde_json::Value;
+use testkit::user::{APP, User};
 use testkit::{Cluster, eventually, releases, until};
 use tokio::net::TcpListener;
 use tokio::task::block_in_place;
 
 use crate::site::Site;
-use crate::user::{APP, User};
 
 const LOGOUT: &str = "[[rules]]\naction = 'logout'\nquery = '_task=logout'\n";
 const PAGE: &str = "<p>Bonjour<script src=\"/preau/session.js\"></script>";
@@ -167,7 +167,7 @@ async fn shipped_rules_pass_at_their_logins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: makes twelve trials"]
+#[ignore = "release: makes twelve trials"]
 async fn rule_for_ordinary_pages_or_every_form_fails() {
     let mut school = School::start(1).await;
     school.mock.redirect_to("/?_task=mail");
@@ -201,7 +201,7 @@ async fn rule_for_ordinary_pages_or_every_form_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: makes seven trials"]
+#[ignore = "release: makes seven trials"]
 async fn rule_that_may_be_meant_gets_advice() {
     let mut school = School::start(1).await;
     school.mock.redirect_to("/mail/");
@@ -256,7 +256,7 @@ async fn portal_with_advice_is_not_well_and_does_not_fail() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: makes seven trials"]
+#[ignore = "release: makes seven trials"]
 async fn login_host_must_take_the_portals_seat() {
     let (mut school, mut other) = tokio::join!(School::start(2), School::start(1));
     school.set(LOGOUT).await;
@@ -364,7 +364,7 @@ async fn trial_leaves_no_trace_and_a_refused_program_no_rule_for_the_whole_porta
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "release: builds the release"]
 async fn rules_at_gates_of_older_releases_are_not_checked() {
     let Some(old) = releases::of("0.5.0") else {
         return;

@@ -7,10 +7,11 @@ use serde_json::{Value, json};
 use testkit::golden::assert_kept;
 use testkit::paths::program;
 use testkit::releases::Release;
+use testkit::site::POOL;
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, eventually, releases};
 
-use crate::site::{POOL, Site, run};
-use crate::user::{BROWSER, User};
+use crate::site::{Site, run};
 
 const RULES: &str = "[[pool.calendar]]\nname = 'exam'\nat = '2100-06-15 08:00'\naction = 'pause'\n\
                      reason = 'Exam.'\n[[pool.calendar]]\nname = 'exam-done'\n\
@@ -25,7 +26,7 @@ async fn all_that_the_last_release_has_stored_works_after_an_upgrade() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the releases"]
+#[ignore = "release: builds the releases"]
 async fn all_that_older_releases_have_stored_works_after_an_upgrade() {
     for old in releases::older() {
         upgrade(&old).await;

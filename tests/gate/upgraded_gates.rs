@@ -3,16 +3,17 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use testkit::full::SLOTS;
 use testkit::paths::program;
+use testkit::portal::id;
 use testkit::releases::Release;
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, eventually, releases};
 use tokio::time::sleep;
 
-use crate::full::{Full, SLOTS};
-use crate::portal::id;
+use crate::full::Full;
 use crate::proxy_process::Proxy;
 use crate::site::Site;
-use crate::user::{BROWSER, User};
 
 /// Users who must get in after each step, while gates of both releases work together.
 const ADMISSIONS: usize = 6;
@@ -31,8 +32,8 @@ async fn upgrade_while_users_come_and_go(old: &Release) {
     };
     let mut full = Full::on(Cluster::start_program(&old.program).await).await;
     let balancer = Proxy::Haproxy.start(&haproxy, &full.site).await;
-    full.ports = vec![balancer.port];
-    full.check_unnoticed(3).await;
+    full.users.ports = vec![balancer.port];
+    full.users.check_unnoticed(3).await;
 
     let (admitted, is_done) = (Cell::new(0), Cell::new(false));
     let operator = async {
@@ -53,7 +54,7 @@ async fn upgrade_while_users_come_and_go(old: &Release) {
         is_done.set(true);
     };
     let users = async {
-        let (seated, waiting) = (&mut full.seated, &mut full.waiting);
+        let (seated, waiting) = (&mut full.users.seated, &mut full.users.waiting);
         // At the end the portal is full again, so no slot is stuck.
         while !is_done.get() || seated.len() < SLOTS {
             if !is_done.get() && seated.len() == SLOTS {
@@ -75,8 +76,8 @@ async fn upgrade_while_users_come_and_go(old: &Release) {
 
     println!("{} users got in during the upgrade", admitted.get());
     assert_eq!(full.site.portal.requests().max_concurrent(), SLOTS);
-    full.check_unnoticed(6).await;
-    full.check_all_slots_move().await;
+    full.users.check_unnoticed(6).await;
+    full.users.check_all_slots_move().await;
 }
 
 /// Each seated user opens a page, and each waiting one polls.

@@ -8,14 +8,15 @@ use std::time::{Duration, Instant};
 
 use axum::extract::ConnectInfo;
 use testkit::http2::{post_before_cancelled, send_frames};
+use testkit::site::PORTAL_URL;
+use testkit::user::{BROWSER, User};
 use testkit::{Cluster, Process, eventually, free_port};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
-use crate::connected_portal::{PORTAL, settings};
+use crate::connected_portal::settings;
 use crate::site::{Site, run};
-use crate::user::{BROWSER, User};
 
 async fn prepare(settings: &str) -> Site {
     Site::prepare(Cluster::start(1).await, "", settings, 1, 1).await
@@ -141,7 +142,7 @@ async fn portal_with_a_private_authority_is_trusted_as_the_book_says_and_the_sea
 #[tokio::test(flavor = "multi_thread")]
 async fn envoy_and_portals_get_their_answer_after_hundreds_of_cancelled_calls() {
     let cluster = Cluster::start(1).await;
-    let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let api = settings(&cluster, "", &[("portal", PORTAL_URL.into())]);
     let site = Site::start_with(cluster, "", &api, 1, 1).await;
     for port in [site.gate(0).ext_authz_port, site.gate(0).api_port] {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();

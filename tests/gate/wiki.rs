@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use testkit::user::User;
 use testkit::{Cluster, Process, eventually, free_port};
 use tokio::time::sleep;
 
@@ -12,7 +13,6 @@ use crate::browser::{browser_scripts, run_script};
 use crate::connected_portal::{install, settings, start};
 use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::site::{Site, run};
-use crate::user::User;
 
 pub const DOKUWIKI: &str = "/usr/share/dokuwiki";
 const RULES: &str = r#"rules = [
@@ -27,19 +27,19 @@ async fn pupil_never_notices_the_gate_before_a_wiki_with_room() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts DokuWiki and Chromium"]
+#[ignore = "release: starts DokuWiki and Chromium"]
 async fn pupil_loses_no_work_in_a_full_wiki() {
     write_essay(1, "full", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts DokuWiki and Chromium"]
+#[ignore = "release: starts DokuWiki and Chromium"]
 async fn pupil_loses_no_work_in_a_full_wiki_behind_three_gates() {
     write_essay(1, "full", 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts DokuWiki and Chromium"]
+#[ignore = "release: starts DokuWiki and Chromium"]
 async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
     let Some(scripts) = scripts_for_wiki().await else {
         return;

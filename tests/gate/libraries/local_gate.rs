@@ -11,6 +11,8 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rustix::process::Signal;
 use testkit::paths::{program, repository};
+use testkit::site::{POOL, REGION};
+use testkit::user::{BROWSER, attribute};
 use testkit::{eventually, free_port, local_gates, until};
 use tokio::time::sleep;
 
@@ -18,8 +20,7 @@ use super::KINDS;
 use super::machine::{Machine, fill};
 use super::pupil::{PAGE, Pupil, check_order, text};
 use crate::connected_portal::{install, launch, portal_command, printed};
-use crate::site::{POOL, REGION, run};
-use crate::user::{BROWSER, attribute};
+use crate::site::run;
 
 const NOBODY: u32 = 65_534;
 
@@ -250,7 +251,7 @@ async fn portal_below_a_path_has_the_waiting_page_there() {
     machine
         .cluster
         .run(&["pool", "pause", POOL, "--reason", "Test."]);
-    let mut browser = crate::user::User::new(port);
+    let mut browser = testkit::user::User::new(port);
     browser.open("/ent/login?user=a").await;
     let wait_path = eventually("the pause", async || {
         browser.open("/ent/logout").await;

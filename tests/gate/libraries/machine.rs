@@ -6,12 +6,13 @@ use std::process::Command;
 use futures_util::future::join_all;
 use rustix::process::Signal;
 use testkit::paths::program;
+use testkit::site::{POOL, REGION};
 use testkit::{Cluster, Process, local_gates};
 
 use super::KINDS;
 use super::pupil::Pupil;
 use crate::connected_portal::{launch, portal_command};
-use crate::site::{POOL, REGION, run};
+use crate::site::run;
 
 /// An account with its own state, and a cluster with one slot for each kind of portal.
 pub struct Machine {

@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use axum::http::Method;
 use futures_util::future::join_all;
+use testkit::site::{POOL, PORTAL_URL};
+use testkit::user::{APP, BROWSER, User};
 use testkit::{Cluster, Process, eventually, free_port, releases};
 use tokio::time::sleep;
 
 use super::KINDS;
 use super::pupil::{PAGE, Pupil, check_order, text};
-use crate::connected_portal::{PORTAL, SECRET, install, printed, settings, start};
-use crate::site::{POOL, Site, secure_cluster};
-use crate::user::{APP, BROWSER, User};
+use crate::connected_portal::{SECRET, install, printed, settings, start};
+use crate::site::{Site, secure_cluster};
 
 /// Portals that refuse users when no gate answers, and a slot for each.
 struct Region {
@@ -108,7 +109,7 @@ async fn programs_of_the_last_releases_guide_run_unchanged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts five portals"]
+#[ignore = "release: starts five portals"]
 async fn portals_and_browsers_share_one_queue_through_a_leader_change() {
     let Some(mut region) = Region::start().await else {
         return;
@@ -219,7 +220,7 @@ async fn portals_outlast_a_killed_gate_and_do_as_told_without_any() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts five portals"]
+#[ignore = "release: starts five portals"]
 async fn portals_keep_a_pupil_at_work_past_her_limit() {
     let Some(mut region) = Region::with(&KINDS, "idle_s = 8").await else {
         return;
@@ -297,7 +298,7 @@ async fn late_work_passes_but_no_start_and_no_prefetch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts three portals"]
+#[ignore = "release: starts three portals"]
 async fn busy_or_careless_portal_lets_no_newcomer_in() {
     let Some(mut region) = Region::with(&KINDS[..3], "").await else {
         return;
@@ -323,7 +324,7 @@ async fn busy_or_careless_portal_lets_no_newcomer_in() {
 #[tokio::test(flavor = "multi_thread")]
 async fn link_of_a_pass_on_the_waiting_pages_host_takes_no_seat_and_leads_to_the_portal() {
     let cluster = Cluster::start(1).await;
-    let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let api = settings(&cluster, "", &[("portal", PORTAL_URL.into())]);
     let mut site = Site::prepare(cluster, "", &api, 8, 1).await;
     site.reconfigure(0, |it| it.replace("upstream =", "# upstream ="));
     site.spawn_gate(0);
@@ -336,7 +337,7 @@ async fn link_of_a_pass_on_the_waiting_pages_host_takes_no_seat_and_leads_to_the
         let back = browser.open(&link).await;
 
         let next = browser.open(&back).await;
-        (next == format!("{PORTAL}/")).then_some(()).ok_or(next)
+        (next == format!("{PORTAL_URL}/")).then_some(()).ok_or(next)
     })
     .await;
     assert_eq!(site.metric("in_use_slots").await, Some(0));
@@ -345,7 +346,7 @@ async fn link_of_a_pass_on_the_waiting_pages_host_takes_no_seat_and_leads_to_the
 #[tokio::test(flavor = "multi_thread")]
 async fn touch_reads_null_as_no_users() {
     let cluster = Cluster::start(1).await;
-    let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let api = settings(&cluster, "", &[("portal", PORTAL_URL.into())]);
     let site = Site::start_with(cluster, "", &api, 1, 1).await;
     let secret = format!("Bearer portal-{SECRET}");
     let (mut portal, headers) = (

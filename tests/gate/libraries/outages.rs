@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use rustix::process::Signal;
 use serde_json::json;
 use testkit::paths::program;
+use testkit::site::POOL;
 use testkit::wall_clock::{FakeTime, set_offset};
 use testkit::{Cluster, Process, eventually, free_port, releases, until, within};
 
@@ -16,7 +17,7 @@ use super::machine::{Machine, fill};
 use super::pupil::{PAGE, Pupil};
 use crate::connected_portal::{install, launch, portal_command, settings, with_gates};
 use crate::session_api::{self, call};
-use crate::site::{POOL, Site};
+use crate::site::Site;
 
 /// The shipped lifetime of a lease.
 const LEASE_S: i64 = 1_500;
@@ -93,7 +94,7 @@ async fn users_of_a_frozen_gate_are_out_when_its_lease_ends() {
 
 /// Its verdicts end 15 s after the idle limit, whatever the lease.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: starts five portals, and outwaits an idle limit"]
+#[ignore = "release: starts five portals, and outwaits an idle limit"]
 async fn verdicts_of_older_releases_end_too() {
     let Some(release) = releases::of("0.7.0") else {
         return;

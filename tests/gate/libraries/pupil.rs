@@ -5,9 +5,8 @@ use std::time::Duration;
 use axum::http::{Method, Uri};
 use bytes::Bytes;
 use testkit::eventually;
+use testkit::user::{APP, Answer, BROWSER, User, attribute};
 use tokio::time::sleep;
-
-use crate::user::{APP, Answer, BROWSER, User, attribute};
 
 pub const PAGE: &str = "/course?id=%C3%A9&tab=2";
 

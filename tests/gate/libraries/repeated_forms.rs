@@ -2,13 +2,13 @@
 //! drops the answer.
 
 use axum::http::Method;
+use testkit::user::{Answer, attribute};
 use testkit::{free_port, until};
 
 use super::KINDS;
 use super::machine::{Machine, fill};
 use super::pupil::{Pupil, text};
 use crate::connected_portal::install;
-use crate::user::{Answer, attribute};
 
 /// The example portals answer a form with its text.
 const ESSAY: &str = "text=Il+%C3%A9tait+une+fois+un+roi";

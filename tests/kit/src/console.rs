@@ -11,7 +11,7 @@ use crate::http::{Answer, Client};
 /// A console's server. Dropping it ends the process.
 #[derive(Debug)]
 pub struct Console {
-    _process: Process,
+    _process: Option<Process>,
     /// 127.0.0.1 with the port.
     pub host: String,
     /// The secret in its link.
@@ -30,12 +30,22 @@ impl Console {
         let mut line = String::new();
         let mut out = BufReader::new(process.child.stdout.take().unwrap());
         out.read_line(&mut line).unwrap();
-        let address = line.trim().strip_prefix("http://").unwrap();
-        let (host, secret) = address.split_once("/#").unwrap();
+        Self {
+            _process: Some(process),
+            ..Self::at(line.trim())
+        }
+    }
+
+    /// Returns the console that runs at the address which it has printed.
+    pub fn at(address: &str) -> Self {
+        let (host, secret) = address
+            .trim_start_matches("http://")
+            .split_once("/#")
+            .unwrap();
         Self {
             host: host.into(),
             secret: secret.into(),
-            _process: process,
+            _process: None,
         }
     }
 

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
+use api::net::{Dialler, Socket};
 use bytes::Bytes;
 use http::header::SET_COOKIE;
 use http::{HeaderMap, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full};
-use hyper_util::client::legacy::{self, connect::HttpConnector};
+use hyper_util::client::legacy;
 use hyper_util::rt::TokioExecutor;
 
 use crate::wait::TIMEOUT;
@@ -20,11 +21,11 @@ pub const PAGE: &str = "Bonjour du portail";
 
 /// A client. Clones share their connections.
 #[derive(Debug, Clone)]
-pub struct Client(legacy::Client<HttpConnector, Full<Bytes>>);
+pub struct Client(legacy::Client<Dialler, Full<Bytes>>);
 
 impl Default for Client {
     fn default() -> Self {
-        Self(legacy::Client::builder(TokioExecutor::new()).build_http())
+        Self(legacy::Client::builder(TokioExecutor::new()).build(Dialler::default()))
     }
 }
 
@@ -63,6 +64,13 @@ pub async fn get(url: &str, headers: &[(&str, &str)]) -> Result<Answer, String> 
     client.send("GET", url, headers, Bytes::new()).await
 }
 
+/// Opens a connection to a port of loopback.
+pub async fn connect(port: u16) -> std::io::Result<Socket> {
+    let url = format!("http://127.0.0.1:{port}").parse().unwrap();
+    let socket = Dialler::default().dial(url).await;
+    socket.map_err(std::io::Error::other)
+}
+
 /// A complete response.
 #[derive(Debug)]
 pub struct Answer {
@@ -84,6 +92,12 @@ impl Answer {
     /// Returns the body as text.
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.body).unwrap()
+    }
+
+    /// Returns the body as JSON.
+    #[track_caller]
+    pub fn json(&self) -> serde_json::Value {
+        serde_json::from_slice(&self.body).unwrap_or_else(|_| panic!("no JSON: {self:?}"))
     }
 
     /// Names and values of the cookies that the answer sets.

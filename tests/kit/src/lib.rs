@@ -1,8 +1,11 @@
-//! Processes, ports, waiting and faulty links for the tests and benchmarks.
+//! Processes, users, a portal, waiting and faulty links for the tests and benchmarks.
 //!
 //! A test starts a [`Cluster`], which panics at the first surprise. The chaos test and the
 //! benchmarks must report what went wrong, so they use the parts below it, which return errors:
 //! [`Node`], [`Process`] and [`within`].
+//!
+//! Users, the portal, and the judges that use only those also work on the simulated
+//! network.
 
 #![allow(
     clippy::unwrap_used,
@@ -16,6 +19,7 @@ pub mod certificates;
 mod cluster;
 mod command;
 mod console;
+pub mod full;
 pub mod golden;
 pub mod http;
 pub mod http2;
@@ -24,10 +28,17 @@ pub mod local_gates;
 pub mod network;
 pub mod node;
 pub mod paths;
+pub mod portal;
 mod ports;
 pub mod process;
+pub mod reads;
+pub mod recovery;
 pub mod releases;
+pub mod request_kinds;
 mod secret;
+pub mod site;
+pub mod turnover;
+pub mod user;
 mod wait;
 pub mod wall_clock;
 

@@ -13,10 +13,8 @@ use crate::certificates::{self, ADMIN};
 use crate::command::without_settings;
 use crate::ports::free_address;
 use crate::process::Process;
+use crate::reads;
 use crate::wait::{TIMEOUT, within};
-
-/// A node that takes longer to answer counts as silent.
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node, running or not. A change of its fields applies at its next start.
 #[derive(Debug)]
@@ -109,12 +107,7 @@ impl Node {
 
     /// Asks the node for its status.
     pub async fn status(&self) -> Result<v1::StatusResponse, String> {
-        let ask = |channel| async {
-            let mut cluster = ClusterServiceClient::new(channel);
-            Ok(cluster.status(v1::StatusRequest {}).await?.into_inner())
-        };
-        let status = self.client()?.call(CALL_TIMEOUT, ask).await;
-        status.map_err(|error| error.to_string())
+        reads::status(&self.client()?).await
     }
 
     /// Waits until the node answers. Fails at once if it ends instead.

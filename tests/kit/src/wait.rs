@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// Shortest and longest pause. It is longer after a slow check, such as one that starts a process.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
+const LONGEST_SIMULATED_PAUSE: Duration = Duration::from_secs(1);
 
 /// Repeats a check until it succeeds, and returns its value.
 ///
@@ -18,7 +19,8 @@ pub async fn within<T>(
     what: &str,
     mut check: impl AsyncFnMut() -> Result<T, String>,
 ) -> Result<T, String> {
-    let end = Instant::now() + timeout;
+    let first = Instant::now();
+    let end = first + timeout;
     loop {
         let began = Instant::now();
         match check().await {
@@ -28,7 +30,13 @@ pub async fn within<T>(
             }
             Err(_) => {}
         }
-        sleep((began.elapsed() * 10).clamp(PAUSES.0, PAUSES.1)).await;
+        let pause = if api::net::is_simulated() {
+            // There, a check costs processor time, and a pause next to none.
+            (first.elapsed() / 2).clamp(PAUSES.0, LONGEST_SIMULATED_PAUSE)
+        } else {
+            (began.elapsed() * 10).clamp(PAUSES.0, PAUSES.1)
+        };
+        sleep(pause).await;
     }
 }
 

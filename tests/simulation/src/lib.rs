@@ -11,9 +11,11 @@
 //! was not synced. Users change their class or front-end, or miss their turn, and each must be in
 //! 60 s after the last fault. The crate `check` judges the run's history.
 //!
+//! [`country`] runs the whole product for scripted tests, with the operator's commands.
 //! [`gates`] runs the gates of one region on the same machines, and [`sharing`] three regions.
 
 pub mod certificates;
+pub mod country;
 pub mod crowd;
 pub mod disk;
 pub mod distances;

@@ -17,7 +17,7 @@ fn text(output: &Output) -> String {
 }
 
 #[test]
-#[ignore = "long: a whole cluster, twice"]
+#[ignore = "release: a whole cluster, twice"]
 fn the_same_seed_gives_the_same_run() {
     let runs = [(); 2].map(|()| {
         let ran = sim(&["--seed", "1"]);
@@ -51,13 +51,13 @@ fn fixed_seeds_have_no_violations() {
 }
 
 #[test]
-#[ignore = "long: many seeds"]
+#[ignore = "release: many seeds"]
 fn further_seeds_have_no_violations() {
     clean(1, 3, &[]);
 }
 
 #[test]
-#[ignore = "long: a whole cluster"]
+#[ignore = "release: a whole cluster"]
 fn seed_with_distant_machines_has_no_violations() {
     // The order holds only among front-ends that are answered about once a second.
     let summaries = [5, 53, 59, 65].map(|seed| clean(seed, 1, &["--min-judged", "0"]));
@@ -73,7 +73,7 @@ fn seed_with_distant_machines_has_no_violations() {
 }
 
 #[test]
-#[ignore = "long: a region's gates, twice"]
+#[ignore = "release: a region's gates, twice"]
 fn the_same_seed_gives_the_same_run_of_gates() {
     let runs = [(); 2].map(|()| text(&sim(&["--gates", "--seed", "3"])));
     assert!(runs[0].contains("trace "), "{}", runs[0]);
@@ -87,7 +87,7 @@ fn fixed_seeds_of_gates_have_no_violations() {
 }
 
 #[test]
-#[ignore = "long: many seeds"]
+#[ignore = "release: many seeds"]
 fn further_seeds_of_gates_have_no_violations() {
     clean(3, 13, &["--gates"]);
     // A person's second device comes to another gate, which was cut just as she entered.
@@ -111,7 +111,7 @@ fn fixed_seeds_of_regions_have_no_violations() {
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result
 /// doesn't depend on the date. A failure names its seed.
 #[test]
-#[ignore = "long: a whole cluster, twice"]
+#[ignore = "release: a whole cluster, twice"]
 fn todays_seeds_have_no_violations() {
     let first = std::env::var("TODAYS_SEED").map_or(Ok(1_000_000), |seed| seed.parse());
     // Both runs may have short queues. The fixed seeds show that enough admissions are judged.
@@ -132,7 +132,7 @@ fn errors_name_the_bad_seed_range() {
 }
 
 #[test]
-#[ignore = "long: a whole cluster"]
+#[ignore = "release: a whole cluster"]
 fn a_batch_that_judges_too_few_admissions_fails() {
     let ran = sim(&["--seeds", "4..5", "--min-judged", "1000"]);
     assert_eq!(ran.status.code(), Some(1));

@@ -1,13 +1,11 @@
 //! Asks the nodes by gRPC.
 
 use api::v1;
-use api::v1::budget_service_client::BudgetServiceClient;
 use client::{Nodes, Options};
 
 use super::Cluster;
 use crate::certificates::{self, ADMIN};
-use crate::node::{self, CALL_TIMEOUT};
-use crate::wait::TIMEOUT;
+use crate::{node, reads};
 
 impl Cluster {
     /// Options for calls with a certificate.
@@ -39,54 +37,11 @@ impl Cluster {
 
     /// All leases of a pool, by a consistent read.
     pub async fn leases(&self, pool: &str) -> Vec<v1::Lease> {
-        let nodes = self.nodes();
-        let (mut leases, mut page_token) = (Vec::new(), String::new());
-        loop {
-            let request = v1::ListLeasesRequest {
-                pool: pool.into(),
-                page_token,
-                ..Default::default()
-            };
-            let page = nodes
-                .call(TIMEOUT, |channel| {
-                    let request = request.clone();
-                    async move {
-                        let mut budget = BudgetServiceClient::new(channel);
-                        Ok(budget.list_leases(request).await?.into_inner())
-                    }
-                })
-                .await
-                .unwrap();
-            leases.extend(page.leases);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return leases;
-            }
-        }
+        reads::leases(&self.nodes(), pool).await
     }
 
     /// A pool as one node knows it, without asking the others.
     pub async fn pool_at(&self, id: u64, pool: &str) -> Result<v1::Pool, String> {
-        let request = v1::ListPoolsRequest {
-            pool: pool.into(),
-            stale: true,
-            ..Default::default()
-        };
-        let answer = self.nodes[&id]
-            .client()?
-            .call(CALL_TIMEOUT, |channel| {
-                let request = request.clone();
-                async move {
-                    let mut budget = BudgetServiceClient::new(channel);
-                    Ok(budget.list_pools(request).await?.into_inner())
-                }
-            })
-            .await
-            .map_err(|status| status.to_string())?;
-        answer
-            .pools
-            .into_iter()
-            .next()
-            .ok_or("no such pool".to_owned())
+        reads::stale_pool(&self.nodes[&id].client()?, pool).await
     }
 }

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[tokio::test]
-    #[ignore = "needs root"]
+    #[ignore = "long: needs root"]
     async fn connect_itself_takes_a_round_trip() {
         const INSIDE: &str = "TEST_IN_NAMESPACES";
         if std::env::var_os(INSIDE).is_none() {

@@ -1,4 +1,4 @@
-//! Signals, and the layers of settings under any requests. `tests/cluster/in_force` judges what
+//! Signals, and the layers of settings under any requests. The stories `in_force` judge what
 //! commands and the leader make of them.
 
 use proptest::prelude::*;

@@ -63,7 +63,7 @@ fn last_release_replays_generated_logs_like_today() {
 }
 
 #[test]
-#[ignore = "long: builds the rules of each release"]
+#[ignore = "release: builds the rules of each release"]
 fn older_releases_replay_generated_logs_like_today() {
     compare_seeds(releases::with_rules(source).skip(1));
 }

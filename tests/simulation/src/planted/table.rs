@@ -203,7 +203,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
 
 const fn law(text: &'static str) -> Finder {
     Finder::Test {
-        program: "--workspace --test cluster",
+        program: "--workspace --test stories",
         name: "in_force::settings_that_work_alone_work_in_pairs",
         text,
     }

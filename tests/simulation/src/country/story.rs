@@ -1,0 +1,143 @@
+//! Runs a test in a process of its own, because clocks and random bytes are simulated for a whole
+//! process.
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::Write as _;
+use std::ops::Range;
+use std::os::fd::AsFd as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use tempfile::TempDir;
+use tracing_subscriber::EnvFilter;
+
+use super::world::{self, Log};
+use crate::names::OPERATOR;
+use crate::system_calls::{self, MASKS};
+
+/// Has the seed, in the story's own process.
+const SEED: &str = "STORY_PROCESS";
+/// Ends a story in which time stands still, or which waits for ever.
+const PROCESSOR_TIME: Duration = Duration::from_secs(600);
+/// As much as the main thread of `preau` has.
+const STACK_BYTES: usize = 8 << 20;
+/// The last words of a story that has reached its end.
+const THE_END: &str = "the story has ended after";
+
+/// Runs the calling test's story on a machine of its own, which users and operators share. It
+/// begins on Monday 15 June 2026 at midnight UTC, in an empty directory.
+///
+/// Each run takes the same course. `STORY_SEEDS=A..B` tries others. A panic of any task on any
+/// machine fails the test, which then prints the end of each log. `RUST_LOG` filters those.
+pub fn story(plot: impl AsyncFnOnce() + Send + 'static) {
+    stories(0..1, async |_| plot().await);
+}
+
+/// Like [`story`], once for each seed. `STORY_SEEDS` replaces them.
+pub fn stories(seeds: Range<u64>, plot: impl AsyncFnOnce(u64) + Send + 'static) {
+    let Ok(seed) = std::env::var(SEED) else {
+        let seeds = chosen_seeds().unwrap_or(seeds);
+        let failed = Vec::from_iter(seeds.filter(|&seed| !run_process(seed)));
+        return assert!(
+            failed.is_empty(),
+            "the story has failed with the seeds {failed:?}"
+        );
+    };
+    let seed = seed.parse().unwrap();
+    system_calls::limit_processor_time(PROCESSOR_TIME);
+    let filter = EnvFilter::try_from_default_env().unwrap_or(EnvFilter::new("info,openraft=warn"));
+    let log = tracing_subscriber::fmt().with_env_filter(filter);
+    log.with_ansi(false).with_writer(|| Log).init();
+    // This thread has drawn the keys of its hash tables from the real system.
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+    let thread = thread.spawn(move || tell(seed, Box::pin(plot(seed))));
+    thread.unwrap().join().unwrap();
+}
+
+fn chosen_seeds() -> Option<Range<u64>> {
+    let text = std::env::var("STORY_SEEDS").ok()?;
+    let ends = text.split_once("..");
+    let seeds = ends.and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
+    let seeds = seeds.filter(|it| !it.is_empty());
+    assert!(
+        seeds.is_some(),
+        "STORY_SEEDS: {text:?} given, expected a range such as 0..20"
+    );
+    seeds
+}
+
+/// Runs the calling test again, in a new process and directory. Returns whether it has passed.
+fn run_process(seed: u64) -> bool {
+    let thread = std::thread::current();
+    let test = thread.name().expect("a test's thread has its name");
+    // Gates sync a file each second.
+    let memory = Path::new("/dev/shm");
+    let dir = if memory.is_dir() {
+        TempDir::with_prefix_in("preau-story-", memory)
+    } else {
+        TempDir::new()
+    };
+    let dir = dir.unwrap();
+    let mut process = testkit::without_settings(Command::new(std::env::current_exe().unwrap()));
+    process
+        .args([
+            test,
+            "--exact",
+            "--include-ignored",
+            "--no-capture",
+            "--test-threads=1",
+        ])
+        .current_dir(&dir)
+        .env(SEED, seed.to_string())
+        .env("XDG_STATE_HOME", dir.path().join("state"))
+        .env("TZ", "UTC")
+        .envs(MASKS)
+        .stdin(Stdio::null());
+    let ran = testkit::Ran::from(process.output().unwrap());
+    print!("seed {seed}: {}{}", ran.out, ran.err);
+    let has_passed = ran.code == 0 && ran.err.contains(THE_END);
+    if !has_passed {
+        println!("exit code {}", ran.code);
+        testkit::process::print_logs(dir.path());
+    }
+    has_passed
+}
+
+fn tell(seed: u64, plot: LocalBoxFuture<'static, ()>) {
+    let trace = crate::run::begin(seed, false);
+    // Tokio would go on without the task, and a command may have taken stderr.
+    let stderr = File::from(std::io::stderr().as_fd().try_clone_to_owned().unwrap());
+    std::panic::set_hook(Box::new(move |panic| {
+        let backtrace = std::backtrace::Backtrace::capture();
+        let _ = writeln!(&stderr, "after {:?}, {panic}\n{backtrace}", now());
+        system_calls::exit(101);
+    }));
+
+    world::create(trace.clone());
+    let has_ended = Rc::new(Cell::new(false));
+    let own = Rc::clone(&has_ended);
+    world::start(OPERATOR, "story", async move {
+        plot.await;
+        own.set(true);
+    });
+    while !has_ended.get() {
+        world::step();
+    }
+    let (hash, _, _, failures) = trace.finish();
+    assert_eq!(failures, [""; 0]);
+    let used = system_calls::processor_time();
+    eprintln!(
+        "{THE_END} {:?}, with trace {hash:016x}, in {used:.1?}",
+        now()
+    );
+    // Tasks that are dropped outside of their machine would read another clock.
+    system_calls::exit(0);
+}
+
+fn now() -> Duration {
+    Duration::from_nanos(system_calls::now_ns())
+}

@@ -1,0 +1,31 @@
+//! Scripted tests of the whole product, on simulated machines. `simulation::country` explains them.
+
+mod chaos;
+mod crashes;
+mod crowds;
+mod cut_off;
+mod diagnosis;
+mod emergency;
+mod failover;
+mod harness;
+mod holders;
+mod hours;
+mod in_force;
+mod lessons;
+mod lone_gate;
+mod nodes;
+mod one_address;
+mod passes;
+mod places;
+mod rate;
+mod records;
+mod repeated_forms;
+mod replaced_gate;
+mod restore;
+mod room;
+mod session_api;
+mod several_gates;
+mod sharing;
+mod shortages;
+mod slot_holders;
+mod slow_portal;
