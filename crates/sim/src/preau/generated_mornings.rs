@@ -168,7 +168,7 @@ impl Figures {
 
 /// `PREAU_FIRST_MORNING` chooses other seeds.
 #[test]
-#[ignore = "long: ninety mornings"]
+#[ignore = "release: ninety mornings"]
 fn waits_come_true_on_generated_mornings() {
     let first = std::env::var("PREAU_FIRST_MORNING").map_or(0, |it| it.parse().unwrap());
     let seeds = Vec::from_iter(first..first + MORNINGS);

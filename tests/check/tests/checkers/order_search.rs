@@ -1,5 +1,4 @@
 //! Compares the search for an order with stateright's tester and with trying every order.
-#![allow(clippy::unwrap_used, missing_docs)]
 
 use check::order_search::{Model, SearchResult, Timed, check};
 use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
@@ -136,7 +135,7 @@ impl Model for Numbered {
 }
 
 #[test]
-#[ignore = "long: searches many orders"]
+#[ignore = "release: searches many orders"]
 fn remembering_operations_in_the_state_keeps_the_verdict() {
     let mut random = fastrand::Rng::with_seed(2);
     let (mut right, mut wrong) = (0, 0);
@@ -234,7 +233,7 @@ fn search_names_the_stuck_operation_and_stops_at_its_limit() {
 }
 
 #[test]
-#[ignore = "long: searches many orders"]
+#[ignore = "release: searches many orders"]
 fn search_is_quick_with_a_hundred_operations_at_a_time() {
     let operations: Vec<Timed<Op>> = (0..20_000_u64)
         .map(|i| Timed {

@@ -1,8 +1,5 @@
 //! Histories of the real state machine. The checkers accept them, and report violations as soon as a bug is
 //! planted in the world around it.
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
-
-mod world;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -10,9 +7,9 @@ use std::io::BufWriter;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::world::Bug;
 use check::history::{Record, Writer};
 use check::{Limits, Rule, judge};
-use world::Bug;
 
 const LIMITS: Limits = Limits {
     max_steps: 2_000_000,

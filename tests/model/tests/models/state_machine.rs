@@ -1,6 +1,5 @@
 //! Runs the model's steps through the real state machine. Both must give the same answers and count the same
 //! slots.
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 

@@ -1,5 +1,4 @@
 //! Replays small mornings and checks their figures.
-#![allow(clippy::unwrap_used)]
 
 use std::path::{Path, PathBuf};
 
@@ -21,7 +20,7 @@ fn replay(morning: &Morning, policy: PolicyKind) -> Results {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn same_seed_gives_an_identical_report_and_another_seed_does_not() {
     let page = |seed| {
         let morning = morning("2021-04-06.toml", 0.001, seed);
@@ -303,7 +302,7 @@ fn preau_comes_close_to_the_ideal_queue() {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn users_wait_about_as_long_as_they_are_told() {
     for name in ["2021-04-06.toml", "front-end-killed.toml", "waves.toml"] {
         let run = replay(&morning(name, 0.002, 1), PolicyKind::Preau);
@@ -317,7 +316,7 @@ fn users_wait_about_as_long_as_they_are_told() {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn late_teachers_overtake_users_who_have_waited_for_minutes() {
     let (real, ideal) = replay_with_ideal("teachers-late.toml");
     let of = |run: &Results| run.wait_p90_s_by_class["teachers"];
@@ -352,7 +351,7 @@ fn pupils_wait_less_if_parents_come_later_or_go_last() {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn hardly_anyone_waits_if_each_school_level_has_its_hour() {
     let run = replay(&morning("school-hours.toml", 0.01, 1), PolicyKind::Preau);
     assert_eq!(run.max_over_budget, 0, "{run:?}");
@@ -360,7 +359,7 @@ fn hardly_anyone_waits_if_each_school_level_has_its_hour() {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn leader_loss_does_not_lengthen_the_wait() {
     let (real, ideal) = replay_with_ideal("leader-lost.toml");
     assert!(
@@ -382,7 +381,7 @@ fn a_region_that_is_cut_off_loses_no_session_and_admits_others() {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn the_country_loses_no_session_and_admits_others_without_any_node() {
     let (real, ideal) = replay_with_ideal("nodes-lost.toml");
     assert_eq!(real.lost, 0, "{real:?}");

@@ -131,7 +131,7 @@ fn gates_without_a_fence_go_on_undeclared() {
 }
 
 #[test]
-#[ignore = "long: two hundred thousand states"]
+#[ignore = "release: two hundred thousand states"]
 fn two_gates_are_fenced_with_longer_promises() {
     let model = Fences {
         promise_ticks: 2,
@@ -141,7 +141,7 @@ fn two_gates_are_fenced_with_longer_promises() {
 }
 
 #[test]
-#[ignore = "long: a hundred and fifty thousand states"]
+#[ignore = "release: a hundred and fifty thousand states"]
 fn three_gates_are_fenced_when_one_joins_and_one_leaves() {
     let model = Fences {
         fewest_witnesses: 0,
@@ -167,13 +167,13 @@ fn three_gates_are_fenced_when_messages_are_late() {
 }
 
 #[test]
-#[ignore = "long: a hundred thousand states"]
+#[ignore = "release: a hundred thousand states"]
 fn five_gates_are_fenced_while_the_witnesses_change() {
     assert_safe(FIVE_CHANGING, &[DECLARED, OUTVOTED, ON_WITNESSES]);
 }
 
 #[test]
-#[ignore = "run by hand: some minutes"]
+#[ignore = "manual: some minutes"]
 fn gates_are_fenced_within_wider_bounds() {
     let late = |model| Fences {
         is_subject_late: true,

@@ -1,5 +1,4 @@
 //! For each promise of sharing, counts that keep it and nearly the same counts that break it.
-#![allow(missing_docs)]
 
 use check::history::{Census, Record, RegionCount};
 use check::{Judged, Rule};

@@ -1,5 +1,4 @@
 //! Small histories, right and wrong, for the rules that a single state machine can't break.
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 
 use check::history::*;
 use check::{Limits, Rule, Subject, judge, judge_and_count};

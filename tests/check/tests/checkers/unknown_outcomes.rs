@@ -1,5 +1,4 @@
 //! Linearizability of histories where later requests overtake requests with an unknown outcome.
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 
 use check::history::*;
 use check::{Rule, linearizability};

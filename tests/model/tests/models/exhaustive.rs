@@ -1,5 +1,4 @@
 //! Explores all states of the model within small bounds, with and without planted bugs.
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 
 use std::time::Instant;
 
@@ -37,7 +36,7 @@ fn all_states_are_right(bounds: Bounds) -> usize {
 }
 
 #[test]
-#[ignore = "long: two million states"]
+#[ignore = "release: two million states"]
 fn guarantees_hold_when_a_holder_restarts() {
     assert_eq!(
         all_states_are_right(bounds(&[(2, 2), (1, 2)], 2, 2)),
@@ -46,7 +45,7 @@ fn guarantees_hold_when_a_holder_restarts() {
 }
 
 #[test]
-#[ignore = "long: seven hundred thousand states"]
+#[ignore = "release: seven hundred thousand states"]
 fn guarantees_hold_with_longer_leases_and_an_indivisible_slot() {
     assert_eq!(
         all_states_are_right(bounds(&[(1, 2), (1, 2)], 3, 3)),
@@ -55,7 +54,7 @@ fn guarantees_hold_with_longer_leases_and_an_indivisible_slot() {
 }
 
 #[test]
-#[ignore = "long: explores every state"]
+#[ignore = "release: explores every state"]
 fn guarantees_hold_with_three_holders() {
     assert_eq!(
         all_states_are_right(bounds(&[(1, 1), (1, 1), (1, 2)], 2, 2)),
@@ -64,7 +63,7 @@ fn guarantees_hold_with_three_holders() {
 }
 
 #[test]
-#[ignore = "long: explores every state"]
+#[ignore = "release: explores every state"]
 fn guarantees_hold_when_the_capacity_is_lowered() {
     let bounds = Bounds {
         lowered: 1,
@@ -74,7 +73,7 @@ fn guarantees_hold_when_the_capacity_is_lowered() {
 }
 
 #[test]
-#[ignore = "run by hand: 14 minutes and 4 GB"]
+#[ignore = "manual: 14 minutes and 4 GB"]
 fn guarantees_hold_within_wider_bounds() {
     for holders in [[(1, 3), (1, 2)], [(2, 2), (2, 2)]] {
         all_states_are_right(bounds(&holders, 2, 2));

@@ -1,5 +1,4 @@
 //! No region is worse off for joining, with the lending of `deploy/france.toml`.
-#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::Path;
 
@@ -32,7 +31,7 @@ fn is_harmless(run: &Results) -> bool {
 }
 
 #[test]
-#[ignore = "long: replays whole mornings"]
+#[ignore = "release: replays whole mornings"]
 fn bookings_keep_an_early_region_from_taking_the_country() {
     let mut file = load("lessons-apart.toml", 0.02);
     let (run, fixed) = (
@@ -110,7 +109,7 @@ fn generated_day(seed: u64) -> Scenario {
 
 /// `PREAU_FIRST_DAY` chooses other seeds.
 #[test]
-#[ignore = "long: thirty days"]
+#[ignore = "release: thirty days"]
 fn no_region_is_harmed_or_misled_on_generated_days() {
     let first = std::env::var("PREAU_FIRST_DAY").map_or(0, |it| it.parse().unwrap());
     let (mut harmed, mut misled) = (Vec::new(), Vec::new());

@@ -1,5 +1,4 @@
 //! Replays portals that carry another number of sessions than configured, with and without front-ends that notice it.
-#![allow(clippy::unwrap_used)]
 
 use std::path::Path;
 
