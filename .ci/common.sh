@@ -89,6 +89,15 @@ nextest() {
     cargo nextest run --locked --workspace "$@"
 }
 
+# nextest's filters for the tiers that tests name in their `ignore` attributes.
+release_tier=$(python3 .ci/tier.py release)
+manual_tier=$(python3 .ci/tier.py manual)
+
+# Runs the ignored tests that a filter chooses, unless they name another tier than `long`.
+long_tests() {
+    nextest --run-ignored only -E "($1) - $release_tier - $manual_tier"
+}
+
 # Builds outside the tests' directory start from its dependencies. Inside it, they would hold the
 # lock that the tests need, and replace their programs.
 copy_build_to() {

@@ -9,7 +9,7 @@ use std::process::Command;
 mod variants;
 
 #[test]
-#[ignore = "long: opens a hundred pages in Chromium"]
+#[ignore = "release: opens a hundred pages in Chromium"]
 fn every_variant_of_the_page_is_accessible() {
     let Some(scripts) = testkit::browser::prepare() else {
         return;

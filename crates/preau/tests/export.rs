@@ -167,7 +167,7 @@ async fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
 }
 
 #[tokio::test]
-#[ignore = "long: the largest calendar"]
+#[ignore = "release: the largest calendar"]
 async fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_regions() {
     let (cluster, files) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
     let year = jiff::tz::TimeZone::UTC

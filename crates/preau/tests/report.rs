@@ -149,7 +149,7 @@ async fn suggested_lines_make_a_budget_that_protects_the_late_region() {
 }
 
 #[tokio::test]
-#[ignore = "long: writes a million rows"]
+#[ignore = "release: writes a million rows"]
 async fn csv_that_outgrows_a_spreadsheet_gets_a_warning_and_a_step_that_fits() {
     let (cluster, today) = (
         Cluster::start(1).await,

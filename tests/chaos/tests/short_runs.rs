@@ -47,7 +47,7 @@ fn cluster_keeps_its_guarantees_under_a_mix_of_faults() {
 }
 
 #[test]
-#[ignore = "long: 40 s of faults"]
+#[ignore = "release: 40 s of faults"]
 fn isolated_leader_is_replaced_on_loopback() {
     let dir = tempfile::tempdir().unwrap();
     let options = ["--minutes", "0.4", "--loopback"];
@@ -81,7 +81,7 @@ fn isolated_leader_is_replaced_on_loopback() {
 }
 
 #[test]
-#[ignore = "long: faults of 15 s each"]
+#[ignore = "release: faults of 15 s each"]
 fn diagnosis_names_faults_that_last_and_is_clean_after_the_repair() {
     let dir = tempfile::tempdir().unwrap();
     let options = ["--minutes", "0.7", "--fault-seconds", "15"];

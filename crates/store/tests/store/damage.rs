@@ -228,7 +228,7 @@ fn the_error_names_the_missing_entries() {
 
 /// In a long segment sled skips data that it can't read, and goes on after it.
 #[test]
-#[ignore = "long: damages each part of the files"]
+#[ignore = "release: damages each part of the files"]
 fn damage_to_a_long_segment_is_reported_or_harmless() {
     let scratch = tempfile::tempdir().unwrap();
     let dir = scratch.path().join("data");

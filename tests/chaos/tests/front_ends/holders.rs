@@ -402,7 +402,7 @@ async fn python_library_conforms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the jar, and waits for limits"]
+#[ignore = "release: builds the jar, and waits for limits"]
 async fn java_library_conforms() {
     let tree = Tree::new();
     if tree.add_java() {

@@ -94,7 +94,7 @@ fn examples_pass_as_the_guide_runs_them() {
 }
 
 #[test]
-#[ignore = "long: the last checks come after two minutes"]
+#[ignore = "release: the last checks come after two minutes"]
 fn each_broken_rule_is_named() {
     let (tree, check) = (&with_grpc(), &printed("front-end", EXAMPLE));
     let example = &std::fs::read_to_string(tree.0.path().join(EXAMPLE)).unwrap();

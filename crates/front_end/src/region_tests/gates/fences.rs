@@ -197,7 +197,7 @@ fn gates_that_never_reach_each_other_all_serve() {
 }
 
 #[test]
-#[ignore = "long: twenty simulated minutes"]
+#[ignore = "release: twenty simulated minutes"]
 fn no_session_is_lost_in_twenty_minutes_without_the_cluster() {
     for gates in [1, 2, 3, 5] {
         let mut region = full(gates);

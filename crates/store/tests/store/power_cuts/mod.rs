@@ -38,7 +38,7 @@ fn rounds() -> u64 {
 
 /// No test: the process that the tests start, trace and kill.
 #[test]
-#[ignore = "started by other tests, as a process of its own"]
+#[ignore = "manual: started by other tests, as a process of its own"]
 fn worker() {
     worker::main();
 }
@@ -213,7 +213,7 @@ fn power_cuts_lose_no_acknowledged_write() {
 }
 
 #[test]
-#[ignore = "long: thousands of crashes"]
+#[ignore = "release: thousands of crashes"]
 fn power_cuts_during_recovery_lose_no_acknowledged_write() {
     if !trace::is_available() {
         return;
@@ -250,7 +250,7 @@ fn content_after_recovery(worker: &Worker, kind: Kind) -> (Content, Option<Strin
 
 /// In a long segment, sled moves data and reuses the space.
 #[test]
-#[ignore = "long: thousands of crashes"]
+#[ignore = "release: thousands of crashes"]
 fn power_cuts_in_a_long_segment_lose_no_acknowledged_write() {
     if !trace::is_available() {
         return;
@@ -293,7 +293,7 @@ fn a_store_without_syncs_fails_these_tests() {
 }
 
 #[test]
-#[ignore = "long: hundreds of killed processes"]
+#[ignore = "release: hundreds of killed processes"]
 fn kills_lose_no_acknowledged_write() {
     const KILLS: u64 = 200;
     let worker = Worker::new();
