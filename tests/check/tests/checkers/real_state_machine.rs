@@ -7,7 +7,7 @@ use std::io::BufWriter;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::world::Bug;
+use crate::world::{self, Bug};
 use check::history::{Record, Writer};
 use check::{Limits, Rule, judge};
 

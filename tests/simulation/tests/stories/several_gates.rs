@@ -112,7 +112,7 @@ fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
             }
             // If another device logs in first, the person has two sessions until the next pull.
             until("the devices share a session", async || {
-                let ids = join_all(devices.iter_mut().map(|it| open(it))).await;
+                let ids = join_all(devices.iter_mut().map(&open)).await;
                 ids == [ids[0]; 3]
             })
             .await;
