@@ -9,8 +9,8 @@ use client::Nodes;
 
 use crate::wait::TIMEOUT;
 
-/// A node that takes longer to answer counts as silent.
-const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// A node that takes longer to give its status counts as silent.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Asks a node for its status.
 pub async fn status(node: &Nodes) -> Result<v1::StatusResponse, String> {
@@ -18,7 +18,7 @@ pub async fn status(node: &Nodes) -> Result<v1::StatusResponse, String> {
         let mut cluster = ClusterServiceClient::new(channel);
         Ok(cluster.status(v1::StatusRequest {}).await?.into_inner())
     };
-    let status = node.call(CALL_TIMEOUT, ask).await;
+    let status = node.call(STATUS_TIMEOUT, ask).await;
     status.map_err(|error| error.to_string())
 }
 
@@ -57,7 +57,7 @@ pub async fn stale_pool(node: &Nodes, pool: &str) -> Result<v1::Pool, String> {
         ..Default::default()
     };
     let answer = node
-        .call(CALL_TIMEOUT, |channel| {
+        .call(TIMEOUT, |channel| {
             let request = request.clone();
             async move {
                 let mut budget = BudgetServiceClient::new(channel);
