@@ -261,6 +261,23 @@ pub const ALL: &[Bug] = &[
         "set-ends-overrides",
         "a change of one session limit ends the override of all",
     ),
+    bug("apply-ends-pause", "a budget file ends every pause"),
+    bug(
+        "code-gives-no-class",
+        "a pupil with a lesson's code waits like everyone",
+    ),
+    bug(
+        "dry-run-shows-nothing",
+        "the dry run of a budget file lists no change",
+    ),
+    bug(
+        "half-are-ahead",
+        "the page counts half of the users who are ahead",
+    ),
+    bug(
+        "audit-names-admin",
+        "the audit trail credits every change to the admin",
+    ),
 ];
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {

@@ -38,7 +38,7 @@ pub use commands::{
 };
 pub use gates::Gate;
 pub use nodes::{Cluster, new_certificate};
-pub use story::{stories, story};
+pub use story::{random_stories, stories, story};
 pub use world::{net, pass, pass_until, set_clocks};
 
 use crate::net::MachineId;

@@ -2,6 +2,7 @@
 //! process.
 
 use std::cell::Cell;
+use std::fmt::Debug;
 use std::fs::File;
 use std::io::Write as _;
 use std::ops::Range;
@@ -19,8 +20,8 @@ use super::world::{self, Log};
 use crate::names::OPERATOR;
 use crate::system_calls::{self, MASKS};
 
-/// Has the seed, in the story's own process.
-const SEED: &str = "STORY_PROCESS";
+/// In the story's own process, it has the seed and the positions of the steps to take.
+const PROCESS: &str = "STORY_PROCESS";
 /// Ends a story in which time stands still, or which waits for ever.
 const PROCESSOR_TIME: Duration = Duration::from_secs(600);
 /// As much as the main thread of `preau` has.
@@ -39,22 +40,79 @@ pub fn story(plot: impl AsyncFnOnce() + Send + 'static) {
 
 /// Like [`story`], once for each seed. `STORY_SEEDS` replaces them.
 pub fn stories(seeds: Range<u64>, plot: impl AsyncFnOnce(u64) + Send + 'static) {
-    let Ok(seed) = std::env::var(SEED) else {
-        let seeds = chosen_seeds().unwrap_or(seeds);
-        let failed = Vec::from_iter(seeds.filter(|&seed| !run_process(seed)));
-        return assert!(
-            failed.is_empty(),
-            "the story has failed with the seeds {failed:?}"
-        );
-    };
-    let seed = seed.parse().unwrap();
+    random_stories::<()>(seeds, |_| Vec::new(), async |seed, _| plot(seed).await);
+}
+
+/// Like [`stories`], for steps that follow from the seed. If a story fails, this prints the fewest
+/// of its steps that still fail with the same message, up to its first colon. Each step must
+/// therefore make sense after any other.
+pub fn random_stories<S: Clone + Debug + Send + 'static>(
+    seeds: Range<u64>,
+    steps_of: impl Fn(u64) -> Vec<S>,
+    plot: impl AsyncFnOnce(u64, Vec<S>) + Send + 'static,
+) {
+    if let Ok(run) = std::env::var(PROCESS) {
+        let (seed, taken): (u64, Vec<usize>) = serde_json::from_str(&run).unwrap();
+        let steps = pick(&steps_of(seed), &taken);
+        return run_here(seed, async move || plot(seed, steps).await);
+    }
+    let mut failed = Vec::new();
+    for seed in chosen_seeds().unwrap_or(seeds) {
+        let steps = steps_of(seed);
+        let all = Vec::from_iter(0..steps.len());
+        let run = Run::new(seed, &all);
+        print!("seed {seed}: {}{}", run.ran.out, run.ran.err);
+        let Some(failure) = run.failure() else {
+            continue;
+        };
+        println!("exit code {}", run.ran.code);
+        testkit::process::print_logs(run.dir.path());
+        if !steps.is_empty() {
+            let fewest = shrink(all, |taken| {
+                Run::new(seed, taken).failure() == Some(failure)
+            });
+            println!("{failure} also after only {:?}", pick(&steps, &fewest));
+            print!("{}", Run::new(seed, &fewest).ran.err);
+        }
+        failed.push(seed);
+    }
+    assert!(
+        failed.is_empty(),
+        "the story has failed with the seeds {failed:?}"
+    );
+}
+
+fn pick<S: Clone>(steps: &[S], taken: &[usize]) -> Vec<S> {
+    Vec::from_iter(taken.iter().map(|&at| steps[at].clone()))
+}
+
+/// Leaves out halves of the steps, then quarters and so on, as long as the rest fails.
+fn shrink(mut taken: Vec<usize>, fails: impl Fn(&[usize]) -> bool) -> Vec<usize> {
+    let mut length = taken.len().div_ceil(2);
+    while length > 0 {
+        let mut from = 0;
+        while from < taken.len() {
+            let mut fewer = taken.clone();
+            fewer.drain(from..taken.len().min(from + length));
+            if fails(&fewer) {
+                taken = fewer;
+            } else {
+                from += length;
+            }
+        }
+        length /= 2;
+    }
+    taken
+}
+
+fn run_here(seed: u64, plot: impl AsyncFnOnce() + Send + 'static) {
     system_calls::limit_processor_time(PROCESSOR_TIME);
     let filter = EnvFilter::try_from_default_env().unwrap_or(EnvFilter::new("info,openraft=warn"));
     let log = tracing_subscriber::fmt().with_env_filter(filter);
     log.with_ansi(false).with_writer(|| Log).init();
     // This thread has drawn the keys of its hash tables from the real system.
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-    let thread = thread.spawn(move || tell(seed, Box::pin(plot(seed))));
+    let thread = thread.spawn(move || tell(seed, Box::pin(plot())));
     thread.unwrap().join().unwrap();
 }
 
@@ -70,41 +128,53 @@ fn chosen_seeds() -> Option<Range<u64>> {
     seeds
 }
 
-/// Runs the calling test again, in a new process and directory. Returns whether it has passed.
-fn run_process(seed: u64) -> bool {
-    let thread = std::thread::current();
-    let test = thread.name().expect("a test's thread has its name");
-    // Gates sync a file each second.
-    let memory = Path::new("/dev/shm");
-    let dir = if memory.is_dir() {
-        TempDir::with_prefix_in("preau-story-", memory)
-    } else {
-        TempDir::new()
-    };
-    let dir = dir.unwrap();
-    let mut process = testkit::without_settings(Command::new(std::env::current_exe().unwrap()));
-    process
-        .args([
-            test,
-            "--exact",
-            "--include-ignored",
-            "--no-capture",
-            "--test-threads=1",
-        ])
-        .current_dir(&dir)
-        .env(SEED, seed.to_string())
-        .env("XDG_STATE_HOME", dir.path().join("state"))
-        .env("TZ", "UTC")
-        .envs(MASKS)
-        .stdin(Stdio::null());
-    let ran = testkit::Ran::from(process.output().unwrap());
-    print!("seed {seed}: {}{}", ran.out, ran.err);
-    let has_passed = ran.code == 0 && ran.err.contains(THE_END);
-    if !has_passed {
-        println!("exit code {}", ran.code);
-        testkit::process::print_logs(dir.path());
+/// A story that has run in a process and a directory of its own.
+struct Run {
+    ran: testkit::Ran,
+    dir: TempDir,
+}
+
+impl Run {
+    /// Runs the calling test again, with some of its steps.
+    fn new(seed: u64, taken: &[usize]) -> Self {
+        let thread = std::thread::current();
+        let test = thread.name().expect("a test's thread has its name");
+        // Gates sync a file each second.
+        let memory = Path::new("/dev/shm");
+        let dir = if memory.is_dir() {
+            TempDir::with_prefix_in("preau-story-", memory)
+        } else {
+            TempDir::new()
+        };
+        let dir = dir.unwrap();
+        let mut process = testkit::without_settings(Command::new(std::env::current_exe().unwrap()));
+        process
+            .args([
+                test,
+                "--exact",
+                "--include-ignored",
+                "--no-capture",
+                "--test-threads=1",
+            ])
+            .current_dir(&dir)
+            .env(PROCESS, serde_json::json!([seed, taken]).to_string())
+            .env("XDG_STATE_HOME", dir.path().join("state"))
+            .env("TZ", "UTC")
+            .envs(MASKS)
+            .stdin(Stdio::null());
+        let ran = testkit::Ran::from(process.output().unwrap());
+        Self { ran, dir }
     }
-    has_passed
+
+    /// Returns the panic's message up to its first colon, unless the story has reached its end.
+    fn failure(&self) -> Option<&str> {
+        if self.ran.code == 0 && self.ran.err.contains(THE_END) {
+            return None;
+        }
+        let mut lines = self.ran.err.lines();
+        lines.find(|it| it.contains("panicked at"));
+        lines.next().unwrap_or("no panic").split(':').next()
+    }
 }
 
 fn tell(seed: u64, plot: LocalBoxFuture<'static, ()>) {
@@ -140,4 +210,15 @@ fn tell(seed: u64, plot: LocalBoxFuture<'static, ()>) {
 
 fn now() -> Duration {
     Duration::from_nanos(system_calls::now_ns())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_steps_stay_that_a_failure_needs() {
+        let fails = |taken: &[usize]| taken.contains(&3) && taken.contains(&20);
+        assert_eq!(shrink(Vec::from_iter(0..21), fails), [3, 20]);
+    }
 }

@@ -19,7 +19,7 @@ pub fn run(only: &[String], most: usize) -> ExitCode {
     }
     let is_listed = |name: &&String| mutation::ALL.iter().any(|bug| bug.name == *name);
     if let Some(unknown) = only.iter().find(|name| !is_listed(name)) {
-        eprintln!("no bug is named {unknown:?}; crates/mutation/src/lib.rs lists them");
+        eprintln!("no bug is named {unknown:?}; tests/planted/switch/src/lib.rs lists them");
         return ExitCode::from(2);
     }
     let names = mutation::ALL.iter().map(|bug| bug.name);

@@ -181,6 +181,11 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("export-in-force", law("law 5 is broken")),
     ("booking-by-today", law("law 6 is broken")),
     ("set-ends-overrides", law("law 7 is broken")),
+    ("apply-ends-pause", morning("found Commitments")),
+    ("code-gives-no-class", morning("found Lessons")),
+    ("dry-run-shows-nothing", morning("found Previews")),
+    ("half-are-ahead", morning("found Pages")),
+    ("audit-names-admin", morning("found Record")),
     ("free-unacknowledged", gates(1, 23, "found Budget")),
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
@@ -205,6 +210,14 @@ const fn law(text: &'static str) -> Finder {
     Finder::Test {
         program: "--workspace --test stories",
         name: "in_force::settings_that_work_alone_work_in_pairs",
+        text,
+    }
+}
+
+const fn morning(text: &'static str) -> Finder {
+    Finder::Test {
+        program: "--workspace --test stories",
+        name: "weeks::busy_morning_gives_each_checker_work_and_passes",
         text,
     }
 }

@@ -29,3 +29,4 @@ mod sharing;
 mod shortages;
 mod slot_holders;
 mod slow_portal;
+mod weeks;

@@ -22,14 +22,6 @@ pub struct Stage {
     pub by_console: bool,
 }
 
-#[derive(Debug)]
-pub struct Failure {
-    /// The steps up to the one that failed.
-    pub steps: Vec<Step>,
-    pub law: u8,
-    pub why: String,
-}
-
 struct Judge {
     stage: Stage,
     model: Model,
@@ -39,7 +31,8 @@ struct Judge {
 }
 
 impl Stage {
-    pub async fn run(self, steps: &[Step]) -> Result<(), Failure> {
+    /// Takes the steps, and panics if one breaks a law.
+    pub async fn run(self, steps: &[Step]) {
         // The story's clock begins months earlier, so no step leads before these certificates.
         for id in (1..=self.nodes).chain([OTHER_NODE]) {
             Cluster::issue_certificates(id).await;
@@ -56,32 +49,14 @@ impl Stage {
             .preau("apply -f -", &judge.model.budget.text())
             .await
             .ok();
-        for (at, &step) in steps.iter().enumerate() {
-            judge.take(step).await.map_err(|(law, why)| Failure {
-                steps: steps[..=at].to_vec(),
-                law,
-                why: format!("at {}: {why}", moment(judge.model.now_s)),
-            })?;
-        }
-        Ok(())
-    }
-
-    /// Leaves out all steps without which the same law is still broken.
-    pub async fn shorten(self, mut failure: Failure) -> Failure {
-        let mut length = failure.steps.len().div_ceil(2);
-        while length > 0 {
-            let mut from = 0;
-            while from + length < failure.steps.len() {
-                let mut steps = failure.steps.clone();
-                steps.drain(from..from + length);
-                match self.run(&steps).await {
-                    Err(shorter) if shorter.law == failure.law => failure = shorter,
-                    _ => from += length,
-                }
+        for &step in steps {
+            if let Err((law, why)) = judge.take(step).await {
+                panic!(
+                    "law {law} is broken: by {step:?} at {}: {why}",
+                    moment(judge.model.now_s)
+                );
             }
-            length /= 2;
         }
-        failure
     }
 }
 

@@ -7,10 +7,10 @@ mod model;
 mod site;
 mod steps;
 
-use simulation::country::{stories, story};
+use simulation::country::{random_stories, stories, story};
 
 use budget::CAPACITY;
-use judge::{Failure, Stage};
+use judge::Stage;
 use steps::Step::{self, Apply, Book, Everyone, Export, Outage, Plan, Reset, Set, Undo, Wait};
 use steps::{Edit, STARTS};
 
@@ -128,15 +128,11 @@ fn stage(seed: u64) -> Stage {
     }
 }
 
-fn fail(Failure { steps, law, why }: Failure) {
-    panic!("law {law} is broken by {steps:?}\n  {why}");
-}
-
 #[test]
 fn settings_that_work_alone_work_in_pairs() {
     stories(0..PAIRS.len() as u64, async |seed| {
         let steps = PAIRS[seed as usize % PAIRS.len()];
-        stage(0).run(steps).await.unwrap_or_else(fail);
+        stage(0).run(steps).await;
     });
 }
 
@@ -154,16 +150,14 @@ fn the_console_ends_an_emergency_only_by_its_reset() {
             Wait(180),
             Reset("reunion"),
         ];
-        stage(1).run(&steps).await.unwrap_or_else(fail);
+        stage(1).run(&steps).await;
     });
 }
 
 #[test]
 #[ignore = "long: random weeks"]
 fn laws_hold_in_random_weeks() {
-    stories(0..16, async |seed| {
-        if let Err(failure) = stage(seed).run(&steps::sequence(seed)).await {
-            fail(stage(seed).shorten(failure).await);
-        }
+    random_stories(0..16, steps::sequence, async |seed, steps| {
+        stage(seed).run(&steps).await;
     });
 }
