@@ -150,20 +150,22 @@ async fn verdict_ends_with_the_lease_or_with_the_session_if_that_is_sooner() {
     let site = session_api::start(4, "[pool.session]\nidle_s = 600", 2).await;
     let kept_s = async |gate, user: &str, at_work: bool| -> i64 {
         let request = json!({ "user": user, "unix_s": 0, "at_work": at_work });
-        let verdict = eventually("a seat", async || {
+        // A verdict is short until the gate's copy lists the seat.
+        let kept_s = eventually("a lasting verdict", async || {
             let verdict = call(&site, gate, "Check", request.clone()).await;
-            let passes = verdict["passes"] == true;
-            passes.then_some(verdict).ok_or(String::new())
+            let proof = verdict["proof"]
+                .as_str()
+                .filter(|_| verdict["passes"] == true);
+            let kept_s = proof.and_then(|it| it.split('~').nth(3)?.parse().ok());
+            kept_s.filter(|&it| it >= 500).ok_or(verdict.to_string())
         });
-        let proof = verdict.await["proof"].take();
-        let kept = proof.as_str().unwrap().split('~').nth(3);
-        kept.unwrap().parse().unwrap()
+        kept_s.await
     };
     // The second gate has only copies of the seats.
     for gate in 0..2 {
         let idle_s = kept_s(gate, "reader", false).await;
-        assert!((500..=600).contains(&idle_s), "{idle_s}");
+        assert!(idle_s <= 600, "{idle_s}");
         let lease_s = kept_s(gate, "writer", true).await;
-        assert!((500..LEASE_S).contains(&lease_s), "{lease_s}");
+        assert!(lease_s < LEASE_S, "{lease_s}");
     }
 }
