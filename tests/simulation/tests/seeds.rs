@@ -90,12 +90,6 @@ fn fixed_seeds_of_gates_have_no_violations() {
 #[ignore = "release: many seeds"]
 fn further_seeds_of_gates_have_no_violations() {
     clean(3, 13, &["--gates"]);
-    // A person's second device comes to another gate, which was cut just as she entered.
-    clean(801_432, 1, &["--gates"]);
-    // The same without a token, after she has entered behind the cut.
-    clean(900_218, 1, &["--gates"]);
-    // An old pull arrives as a cut heals, just when a session seems idle.
-    clean(910_108, 1, &["--gates"]);
     // A quiz goes on in a person's other session, whose answer was lost.
     clean(1_101_805, 1, &["--gates"]);
     // A person's gate restarts, and another one still remembers the seat that she has left.

@@ -10,7 +10,7 @@ use simulation::country::{
 use testkit::full::SLOTS;
 use testkit::site::{IDENTITY_HEADER, POOL, identity};
 use testkit::until;
-use testkit::user::{APP, BROWSER, IMAGE, SCRIPT, User};
+use testkit::user::{APP, BROWSER, IMAGE, SCRIPT, User, attribute};
 use tokio::time::Instant;
 use tokio::time::sleep;
 
@@ -129,6 +129,36 @@ fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
         }
         // Four people and four apps.
         country.wait_for_sum("in_use_slots", 8).await;
+    });
+}
+
+#[test]
+fn gate_leaves_a_person_who_has_entered_behind_a_cut_to_the_other_gate() {
+    story(async || {
+        let country = Country::with_slots(1).gates(2).start().await;
+        let [own, other] = country.all();
+        pass(3).await;
+        let login = identity("ada", "pupil");
+        let headers = [BROWSER, &[(IDENTITY_HEADER, &login)]].concat();
+
+        let mut computer = own.user();
+        computer.get_in().await;
+        country.cut_from_peers(1);
+        assert_eq!(computer.status("/", &headers).await, 200);
+
+        // With this state, a balancer tries the other gate.
+        let mut phone = other.user();
+        for _ in 0..10 {
+            let mut answer = phone.get("/", &headers).await.unwrap();
+            while answer.status.is_redirection() {
+                answer = phone
+                    .get(answer.header("location"), &headers)
+                    .await
+                    .unwrap();
+            }
+            assert_eq!(attribute(&answer, "data-state"), "unreachable");
+            pass(1).await;
+        }
     });
 }
 
