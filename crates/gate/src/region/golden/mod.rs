@@ -3,41 +3,25 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use testkit::golden::assert_kept;
 
 use super::{Message, Response};
-
-/// Fields that 0.6.0 writes for gates before it, and doesn't miss, each with its object.
-const UNUSED: [(&str, &str); 5] = [
-    ("/Pull", "active"),
-    ("/Pull", "steps"),
-    ("/Pull", "left"),
-    ("/Pull", "ended"),
-    ("/Reply/0", "is_overtime"),
-];
 
 /// Checks both directions. This gate reads each sample, and writes all of it again, so the release
 /// reads this gate too. It may write more fields, which the release ignores.
 fn check<T: Serialize + DeserializeOwned>(samples: &str) {
     for sample in samples.lines() {
         let read: T = serde_json::from_str(sample).unwrap_or_else(|why| panic!("{why}: {sample}"));
-        let mut needed: Value = serde_json::from_str(sample).unwrap();
-        for (path, field) in UNUSED {
-            if let Some(Value::Object(object)) = needed.pointer_mut(path) {
-                object.remove(field);
-            }
-        }
-        assert_kept(&needed.to_string(), &serde_json::to_string(&read).unwrap());
+        assert_kept(sample, &serde_json::to_string(&read).unwrap());
     }
 }
 
 #[test]
-fn messages_of_release_0_6_0_keep_their_form() {
-    check::<Message<'_>>(include_str!("messages-0.6.0.jsonl"));
+fn messages_of_release_0_7_0_keep_their_form() {
+    check::<Message<'_>>(include_str!("messages-0.7.0.jsonl"));
 }
 
 #[test]
-fn responses_of_release_0_6_0_keep_their_form() {
-    check::<Response>(include_str!("responses-0.6.0.jsonl"));
+fn responses_of_release_0_7_0_keep_their_form() {
+    check::<Response>(include_str!("responses-0.7.0.jsonl"));
 }
