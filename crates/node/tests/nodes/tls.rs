@@ -110,8 +110,10 @@ async fn open_connections_end_when_their_certificate_is_revoked() {
     ask().await.expect("a status");
     std::fs::write(&crl, list(&leaked)).expect("written");
     let end = Instant::now() + PATIENCE;
-    while ask().await.is_ok() {
-        assert!(Instant::now() < end, "the revoked certificate still works");
+    // The node refuses each call too, but that leaves the connection open.
+    let is_refusal = |it: tonic::Status| it.code() == tonic::Code::PermissionDenied;
+    while ask().await.err().is_none_or(is_refusal) {
+        assert!(Instant::now() < end, "the connection is still open");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     node.shutdown().await;

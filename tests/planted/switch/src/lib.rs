@@ -261,6 +261,14 @@ pub const ALL: &[Bug] = &[
         "set-ends-overrides",
         "a change of one session limit ends the override of all",
     ),
+    bug(
+        "latest-is-first",
+        "a front-end calls the user who came last",
+    ),
+    bug(
+        "borrower-keeps",
+        "freed slots go to the region that holds most, while their owner's users wait",
+    ),
     bug("apply-ends-pause", "a budget file ends every pause"),
     bug(
         "code-gives-no-class",

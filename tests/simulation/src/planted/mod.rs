@@ -22,13 +22,13 @@ pub fn run(only: &[String], most: usize) -> ExitCode {
         eprintln!("no bug is named {unknown:?}; tests/planted/switch/src/lib.rs lists them");
         return ExitCode::from(2);
     }
-    let names = mutation::ALL.iter().map(|bug| bug.name);
-    let chosen = names.filter(|name| only.is_empty() || only.iter().any(|only| only == name));
+    let is_chosen = |name: &str| only.is_empty() || only.iter().any(|only| only == name);
+    let chosen = FINDERS.iter().filter(|(name, _)| is_chosen(name));
     let mut controls = Controls::default();
     let (mut found, mut missed) = (0, 0);
-    for bug in chosen {
+    for &(bug, finder) in chosen {
         let began = Instant::now();
-        let result = find(bug, most, &mut controls);
+        let result = find(bug, finder, most, &mut controls);
         let seconds = began.elapsed().as_secs_f64();
         match result {
             Ok(how) => {
@@ -49,9 +49,8 @@ pub fn run(only: &[String], most: usize) -> ExitCode {
 }
 
 /// Returns what has found a bug, or why nothing has.
-fn find(bug: &str, most: usize, controls: &mut Controls) -> Result<String, String> {
-    let finder = FINDERS.iter().find(|(name, _)| *name == bug);
-    match finder.ok_or("the table names no seed or test")?.1 {
+fn find(bug: &str, finder: Finder, most: usize, controls: &mut Controls) -> Result<String, String> {
+    match finder {
         Finder::Seed {
             options,
             first,
@@ -174,10 +173,11 @@ mod tests {
     }
 
     #[test]
-    fn the_table_names_every_bug_once() {
+    fn the_table_names_every_bug() {
         let mut named: Vec<&str> = FINDERS.iter().map(|(name, _)| *name).collect();
         let mut all: Vec<&str> = mutation::ALL.iter().map(|bug| bug.name).collect();
         named.sort_unstable();
+        named.dedup();
         all.sort_unstable();
         assert_eq!(named, all);
     }

@@ -31,7 +31,7 @@ const FRONT_END: &str = "-p front_end -p features -p bench --lib";
 const NODE: &str = "--workspace --test nodes";
 const QUOTA: &str = "--workspace --test rules";
 
-/// Each bug's name, and what finds it.
+/// Each bug's name, and what finds it. A bug with several lines must be found by each.
 pub const FINDERS: &[(&str, Finder)] = &[
     ("answer-before-flush", seed(1, "but restarted with entry")),
     ("forget-vote", seed(0, "but restarted with a vote")),
@@ -98,7 +98,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
         Finder::Test {
             program: NODE,
             name: "tls::open_connections_end_when_their_certificate_is_revoked",
-            text: "the revoked certificate still works",
+            text: "the connection is still open",
         },
     ),
     (
@@ -181,6 +181,9 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("export-in-force", law("law 5 is broken")),
     ("booking-by-today", law("law 6 is broken")),
     ("set-ends-overrides", law("law 7 is broken")),
+    ("host-for-each", morning("found Budget")),
+    ("latest-is-first", morning("found Order")),
+    ("borrower-keeps", morning("found Sharing")),
     ("apply-ends-pause", morning("found Commitments")),
     ("code-gives-no-class", morning("found Lessons")),
     ("dry-run-shows-nothing", morning("found Previews")),
@@ -199,7 +202,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unready-early", gates(1, 4, "found Refused")),
     // Each of these needs a story of several faults, which every 48th run has.
     ("promise-without-drift", gates(48, 7, "found Fence")),
-    ("promise-from-answer", gates(48, 591, "found Fence")),
+    ("promise-from-answer", gates(48, 1_311, "found Fence")),
     ("promise-while-accusing", gates(48, 23, "found Fence")),
     ("absent-witness-accuses", gates(48, 31, "found Fence")),
     ("unknown-witness", gates(48, 39, "found Fence")),

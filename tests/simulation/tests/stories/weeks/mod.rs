@@ -56,12 +56,12 @@ fn random_weeks_pass_all_checkers() {
 
 /// A planted bug for each checker makes this test fail.
 #[test]
-#[ignore = "long: 12 simulated minutes"]
+#[ignore = "long: 13 simulated minutes"]
 fn busy_morning_gives_each_checker_work_and_passes() {
     const STEPS: &[Step] = &[
         Step::Import(NATIONAL, "normandie", 2),
         Step::Apply(Edit::WhenWaiting(120)),
-        Step::Arrive("bretagne", 45, Habit::Reads),
+        Step::Arrive("bretagne", 70, Habit::Reads),
         Step::Arrive("normandie", 30, Habit::Reads),
         Step::Pass(120),
         Step::Pause(CAEN, Place::Region("normandie")),
@@ -69,7 +69,7 @@ fn busy_morning_gives_each_checker_work_and_passes() {
         Step::Pass(60),
         Step::OpenInConsole("normandie"),
         Step::Capacity(ADMIN, 24),
-        Step::Arrive("normandie", 50, Habit::Reads),
+        Step::Arrive("normandie", 90, Habit::Reads),
         Step::Lesson("normandie", 3),
         Step::NextDay,
     ];
