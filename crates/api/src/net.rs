@@ -16,15 +16,12 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::transport::Uri;
 use tower::{BoxError, Service};
 
 use crate::listen;
 use crate::resolve::Resolver;
-
-/// Pause after the system has refused a connection.
-const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 
 static SIMULATED: OnceLock<Box<dyn Network>> = OnceLock::new();
 
@@ -103,12 +100,15 @@ impl axum::serve::Listener for Listener {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Socket, SocketAddr) {
-        loop {
-            match Self::accept(self).await {
-                Ok(accepted) => return accepted,
-                Err(error) => tracing::warn!(%error, "can't accept a connection; retrying"),
-            }
-            sleep(ACCEPT_PAUSE).await;
+        if let Self::Tcp(listener) = self {
+            // Axum handles the system's errors, and tries again.
+            let (stream, from) = axum::serve::Listener::accept(listener).await;
+            return (Socket::Tcp(stream), from);
+        }
+        match Self::accept(self).await {
+            Ok(accepted) => accepted,
+            // The simulated machine is down for good.
+            Err(_) => std::future::pending().await,
         }
     }
 
