@@ -22,17 +22,21 @@ use users::Habit;
 /// The checkers that the product passes. Each of the others finds one of `open_faults`.
 const PASSED: [Checker; 3] = [Checker::Budget, Checker::Order, Checker::Sharing];
 
-/// Fails with the first finding of each checker.
-fn assert_passes(journal: &Journal, checkers: &[Checker]) {
-    let mut found = String::new();
-    for checker in checkers {
+/// Fails with the first finding of each checker. Returns the checkers that have judged nothing.
+fn assert_passes(journal: &Journal, checkers: &[Checker]) -> Vec<Checker> {
+    let (mut found, mut idle) = (String::new(), Vec::new());
+    for &checker in checkers {
         let verdict = checker.check(journal);
         println!("{checker:?} has judged {} cases", verdict.judged);
+        if verdict.judged == 0 {
+            idle.push(checker);
+        }
         if let Some(finding) = verdict.findings.first() {
             found += &format!("found {checker:?}: {finding}\n");
         }
     }
     assert!(found.is_empty(), "{found}");
+    idle
 }
 
 fn random_weeks(checkers: &'static [Checker]) {
@@ -75,12 +79,7 @@ fn busy_morning_gives_each_checker_work_and_passes() {
     ];
     story(async || {
         let journal = school::live(1, STEPS).await;
-        assert_passes(&journal, &Checker::ALL);
-        for checker in Checker::ALL {
-            assert!(
-                checker.check(&journal).judged > 0,
-                "{checker:?} has judged nothing"
-            );
-        }
+        let idle = assert_passes(&journal, &Checker::ALL);
+        assert!(idle.is_empty(), "{idle:?} have judged nothing");
     });
 }
