@@ -1,7 +1,8 @@
 //! Parts of this crate that tests use.
 //!
 //! `tests/bench` uses leaders, tables and signals. `tests/cluster` uses the load of `preau dev`.
-//! `tests/simulation` reads and reloads gates' files. Another test writes the commands and settings into the book.
+//! `tests/simulation` reads and reloads gates' files. Another test writes the commands and
+//! settings into the book.
 
 use clap::CommandFactory as _;
 

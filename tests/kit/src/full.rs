@@ -12,9 +12,9 @@ pub const SLOTS: usize = 30;
 
 /// The users.
 pub struct Users {
-    /// Those who are in.
+    /// Users with a seat.
     pub seated: Vec<User>,
-    /// Those who wait.
+    /// Users in the queue.
     pub waiting: Vec<User>,
     /// Ports to which the users' requests go in turn.
     pub ports: Vec<u16>,

@@ -1,4 +1,4 @@
-//! What the tests of gates share, on real processes and in the simulation.
+//! Constants and helpers for the tests of gates, on real processes and in the simulation.
 
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
@@ -37,7 +37,7 @@ pub const RULES: [&str; 4] = [
 pub const QUIZ: &str = "/mod/quiz/attempt.php?attempt=1";
 /// Moodle's logout.
 pub const LOG_OUT: &str = "/login/logout.php?sesskey=1";
-/// Time for which a session outlasts the last page of its logout.
+/// Time for which a session stays open after the last page of its logout.
 pub const LOGOUT: Duration = Duration::from_secs(20);
 
 /// Returns an identity token of the portal's login.

@@ -304,8 +304,8 @@ impl Net {
         inner.bad.clear();
     }
 
-    /// Returns when the next piece of each pipe arrives, and at which machine. It leaves out those
-    /// that a cut holds back.
+    /// Returns when the next piece of each pipe arrives, and at which machine. It leaves out the
+    /// pipes that a partition blocks.
     pub fn arrivals(&self) -> Vec<(u64, MachineId)> {
         let inner = lock(&self.0);
         let mut arrivals = Vec::new();

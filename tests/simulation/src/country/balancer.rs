@@ -33,7 +33,7 @@ struct Balancer {
     client: Client,
 }
 
-/// Serves the portal's pages to the users whom a gate lets through.
+/// Starts the balancer. It asks a gate about each request, and then serves the portal's page.
 pub fn start(ports: Vec<u16>, pages: Router) {
     world::start(MACHINE, "balancer", async move {
         let balancer = Arc::new(Balancer {

@@ -1,4 +1,4 @@
-//! What a browser does by itself while its user waits.
+//! Polls the gate as the waiting page does.
 
 use std::time::Duration;
 

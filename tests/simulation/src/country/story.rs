@@ -24,7 +24,7 @@ use crate::system_calls::{self, MASKS};
 const PROCESS: &str = "STORY_PROCESS";
 /// Ends a story in which time stands still, or which waits for ever.
 const PROCESSOR_TIME: Duration = Duration::from_secs(600);
-/// As much as the main thread of `preau` has.
+/// Stack size of the story's thread, the same as that of `preau`'s main thread.
 const STACK_BYTES: usize = 8 << 20;
 /// The last words of a story that has reached its end.
 const THE_END: &str = "the story has ended after";

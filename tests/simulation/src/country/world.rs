@@ -69,7 +69,7 @@ fn world() -> Rc<World> {
     WORLD.with(|it| Rc::clone(it.get().expect("only a story has a world")))
 }
 
-/// Returns the network, to cut and to mend it.
+/// Returns the network, so that a story can partition, delay and repair it.
 pub fn net() -> Net {
     world().net.clone()
 }

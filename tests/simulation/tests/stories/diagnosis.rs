@@ -1,4 +1,4 @@
-//! What `preau doctor` says of gates, and what a reload of their settings does.
+//! The findings of `preau doctor` about gates, and the reload of a gate's settings.
 
 use std::fs;
 

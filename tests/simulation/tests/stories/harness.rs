@@ -1,4 +1,4 @@
-//! What every other story relies on.
+//! Tests of the harness itself, on which all other stories rely.
 
 use std::process::Command;
 

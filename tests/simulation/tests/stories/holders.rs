@@ -66,7 +66,7 @@ fn holder_follows_the_cluster_to_new_nodes() {
             wait_for_renewal(&cluster, &lease).await;
             cluster.kill(old);
         }
-        // No node is left that the holder was started with. It also knows those that have never led.
+        // None of the holder's first nodes is left. It has learned of all new ones, even followers.
         let lease = cluster.leases(POOL).await.remove(0);
         cluster.kill(cluster.leader().await);
         wait_for_renewal(&cluster, &lease).await;

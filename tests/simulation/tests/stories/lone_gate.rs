@@ -214,7 +214,7 @@ fn first_in_line_outlasts_a_reboot() {
 fn first_in_line_outlasts_the_end_of_the_lease() {
     story(async || {
         first_in_line_outlasts(async |gate| {
-            // The gate keeps places for 20 minutes, so they never outlast the shipped lease.
+            // The gate keeps places for 20 minutes, and the default lease lasts for 25.
             run("pool set ent --ttl-ms 120000").await;
             pass(2).await;
             gate.kill();

@@ -173,7 +173,7 @@ fn user_whose_turn_has_come_gets_the_seat_only_with_a_page() {
 #[test]
 fn users_of_another_gate_can_leave_and_are_told_of_a_pause() {
     story(async || {
-        // With a longer lease, an heir would get the session of the gate that dies.
+        // With a longer lease, a successor would get the session of the gate that dies.
         let country = Country::with_slots(1)
             .pool("ttl_ms = 10_000")
             .gates(2)

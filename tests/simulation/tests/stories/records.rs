@@ -1,4 +1,4 @@
-//! The record of a session outlasts its gate, and crosses cuts and delays.
+//! The record of a session survives its gate, network partitions and delays.
 
 use std::time::Duration;
 

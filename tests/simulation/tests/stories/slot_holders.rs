@@ -240,7 +240,7 @@ fn after_a_sessions_end_a_quiz_is_handed_in_but_none_starts() {
     });
 }
 
-/// That may be the result of an earlier quiz, beside an open one.
+/// The review may show the result of an earlier quiz, while another quiz is open.
 #[test]
 fn after_a_review_and_a_sessions_end_a_quiz_is_still_handed_in() {
     story(async || {
@@ -350,8 +350,8 @@ fn silent_pupil_keeps_her_quiz_when_three_gates_stop() {
     });
 }
 
-/// Ends one gate after the other, so that her seat goes to an heir. Without her quiz, her time
-/// limit, its grace and her idle limit would all end her session afterwards.
+/// Ends one gate after the other, so that her seat goes to a successor. Without her quiz, her
+/// time limit, its grace and her idle limit would all end her session afterwards.
 async fn silent_pupil_keeps_her_quiz(gates: usize, end: impl AsyncFn(&Gate)) {
     let settings = format!("grace_s = 10\n{}", RULES[3]);
     let pool = "session = { idle_s = 40, max_s = 50 }";

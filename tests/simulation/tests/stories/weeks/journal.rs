@@ -1,4 +1,4 @@
-//! What people have seen in a week. The checkers read nothing else.
+//! The pages and command output of a week. The checkers read nothing else.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub struct Event {
     pub command: Option<(&'static str, Ran)>,
     /// The dry run of a file.
     pub dry_run: Option<Ran>,
-    /// The users for whom the console said that there is room.
+    /// The number in the console's "room for N people".
     pub room: Option<u64>,
     /// At the end of a day, `preau report` on that day.
     pub report: Option<Value>,
@@ -36,7 +36,7 @@ pub struct Event {
     pub actors: Vec<String>,
 }
 
-/// What the admin's commands show at one time.
+/// The output of the admin's read-only commands at one time.
 #[derive(Debug, Clone)]
 pub struct View {
     pub at_s: f64,

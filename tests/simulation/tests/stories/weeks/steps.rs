@@ -1,4 +1,4 @@
-//! What operators, users and machines do in a week, and random sequences of that.
+//! The steps of operators, users and machines, and random weeks made of them.
 
 use fastrand::Rng;
 
@@ -17,7 +17,7 @@ pub const CAEN: &str = "caen";
 /// A viewer.
 pub const REVIEWER: &str = "reviewer";
 
-/// What a command concerns.
+/// The scope of a command.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Place {
     Pool,

@@ -76,7 +76,7 @@ fn is_over(booking: &Value, view: &View) -> bool {
 
 fn names_booking(step: Step, booking: &Value) -> bool {
     match step {
-        // What the file has added goes with its lines.
+        // The booking "day" comes from the file, so the file may remove it.
         Step::Apply(_) | Step::ApplyReviewed(_) | Step::RemoveRegion => booking["name"] == "day",
         // Bookings are a part of the budget, and lessons aren't.
         Step::Undo => booking["lesson"] != true,

@@ -23,7 +23,7 @@ pub enum Checker {
     Record,
 }
 
-/// What a checker has compared, and what it has found.
+/// The number of cases that a checker has judged, and its findings.
 #[derive(Debug, Default)]
 pub struct Verdict {
     pub judged: usize,

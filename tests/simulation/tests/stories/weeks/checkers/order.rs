@@ -1,4 +1,4 @@
-//! In a region, no user is told to wait after one who came later has entered. Pupils with a code
+//! In a region, no user still waits after one who came later has entered. Pupils with a code
 //! may pass, and a lot orders those who came before an opening.
 
 use super::Verdict;
@@ -6,7 +6,7 @@ use crate::weeks::journal::{Journal, Visit};
 
 /// Users who come within this time may have the same arrival second.
 const SAME_SECOND_S: f64 = 2.0;
-/// Time in which a gate seats the users whom it has called.
+/// Time that a gate may take to seat a user after calling them.
 const SLACK_S: f64 = 3.0;
 
 pub fn check(journal: &Journal, verdict: &mut Verdict) {

@@ -1,4 +1,4 @@
-//! What a dry run, the console or a command says will happen is what then happens.
+//! Dry runs, the console's forecasts and the promises of commands come true.
 
 use serde_json::Value;
 use testkit::Ran;
