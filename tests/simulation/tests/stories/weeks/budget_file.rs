@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::steps::{CORSE, Edit, SERVED};
 
+/// The reason that [`HOURS`] gives.
+pub const BEFORE_SCHOOL: &str = "Le portail ouvre à 8 h 45.";
 const HOURS: &str = "
 [[pool.calendar]]
 name = 'pre-queue'

@@ -6,6 +6,7 @@ use serde_json::Value;
 use simulation::country::report;
 use testkit::Ran;
 
+use super::budget_file::BEFORE_SCHOOL;
 use super::steps::Step;
 use super::users::Habit;
 
@@ -26,7 +27,7 @@ pub struct Event {
     pub after: View,
     /// The operator, and their command.
     pub command: Option<(&'static str, Ran)>,
-    /// The dry run of a file.
+    /// The dry run of a file, or the console's preview.
     pub dry_run: Option<Ran>,
     /// The number in the console's "room for N people".
     pub room: Option<u64>,
@@ -120,13 +121,23 @@ impl View {
         region.unwrap_or(&Value::Null)
     }
 
-    /// Whether no operator has stopped or limited anything.
+    /// Whether all is open, and no operator has limited anything.
     pub fn is_usual(&self) -> bool {
+        self.is_as_planned() && self.places().all(|it| it["mode"] == "open")
+    }
+
+    fn places(&self) -> impl Iterator<Item = &Value> {
+        let within = items(&self.pool["regions"])
+            .iter()
+            .chain(items(&self.pool["hosts"]));
+        within.chain([&self.pool])
+    }
+
+    /// Whether no operator has stopped or limited anything. The calendar may have closed a region.
+    pub fn is_as_planned(&self) -> bool {
         let layers = &self.pool["layers"];
-        let places = [&self.pool].into_iter().chain(items(&self.pool["regions"]));
-        places
-            .chain(items(&self.pool["hosts"]))
-            .all(|it| it["mode"] == "open")
+        self.places()
+            .all(|it| it["mode"] == "open" || it["reason"] == BEFORE_SCHOOL)
             && items(&self.pool["overrides"]).is_empty()
             && layers["capacity_by_hand"].is_null()
     }

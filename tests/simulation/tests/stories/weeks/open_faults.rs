@@ -4,7 +4,7 @@ use simulation::country::story;
 
 use super::checkers::Checker;
 use super::school;
-use super::steps::{ADMIN, CORSE, Edit, NATIONAL, Place, Step};
+use super::steps::{ADMIN, CAEN, CORSE, Edit, NATIONAL, Place, Step};
 use super::users::Habit;
 
 /// Checks that a checker finds a fault which the product still has. Once that is fixed, its story
@@ -52,6 +52,53 @@ fn commitments_finds_the_seats_that_a_lower_nominal_strands() {
         Step::Apply(Edit::Nominal(CORSE, 2)),
     ];
     finds(Checker::Commitments, "without its seats", STEPS);
+}
+
+#[test]
+fn commitments_finds_the_lesson_that_another_school_replaces() {
+    const STEPS: &[Step] = &[
+        Step::Import(NATIONAL, CORSE, 2),
+        Step::ImportNamesake(CORSE),
+    ];
+    finds(Checker::Commitments, "has removed the lesson", STEPS);
+}
+
+#[test]
+fn previews_finds_the_late_booking_that_only_the_command_warns_of() {
+    finds(
+        Checker::Previews,
+        "a file's booking",
+        &[Step::BookExamSoon(CORSE)],
+    );
+}
+
+#[test]
+fn previews_finds_the_opening_that_a_paused_host_makes_useless() {
+    const STEPS: &[Step] = &[
+        Step::Pause(ADMIN, Place::Host),
+        Step::OpenInConsole("normandie"),
+    ];
+    finds(Checker::Previews, "its stopped host", STEPS);
+}
+
+#[test]
+fn previews_finds_the_ceiling_that_an_operator_may_preview_but_not_set() {
+    const STEPS: &[Step] = &[
+        Step::Ceiling(ADMIN, "normandie", 8),
+        Step::CeilingInConsole(CAEN, "normandie", 30),
+    ];
+    finds(Checker::Previews, "the dry run of CeilingInConsole", STEPS);
+}
+
+#[test]
+#[ignore = "long: 6 simulated minutes"]
+fn lessons_finds_the_lesson_that_begins_in_closed_hours() {
+    const STEPS: &[Step] = &[
+        Step::Apply(Edit::WhenWaiting(120)),
+        Step::NextDawn,
+        Step::Lesson("normandie", 1),
+    ];
+    finds(Checker::Lessons, "is not in after a minute", STEPS);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use jiff::{Timestamp, ToSpan as _};
 use preau_console::Settings;
 use serde_json::{Value, json};
 use simulation::country::{
-    Country, Gate, new_certificate, pass, pass_until, preau_as, set_clocks, try_report,
+    Country, Gate, new_certificate, pass, pass_until, preau_as, preau_with, set_clocks, try_report,
 };
 use testkit::certificates::options;
 use testkit::{Console, Ran, TIMEOUT};
@@ -98,6 +98,15 @@ impl School {
         let (who, line) = match event.step {
             Step::Pass(seconds) => return pass(seconds).await,
             Step::NextDay => return self.end_day(event).await,
+            Step::NextDawn => {
+                self.morning += 24.hours();
+                set_clocks(self.morning - 25.minutes());
+                return pass(2).await;
+            }
+            Step::CeilingInConsole(who, region, slots) => {
+                let action = json!({ "capacity": slots });
+                return self.use_console(who, region, action, event).await;
+            }
             Step::Arrive(region, users, habit) => {
                 for _ in 0..users {
                     self.send("/".into(), Visit::new(region, habit, false));
@@ -144,16 +153,20 @@ impl School {
             }
             Step::Import(who, region, seats) => {
                 self.lessons += 1;
-                let row = format!(
-                    "latin-{},{region},{NEXT_WEEK},10:00,10:15,{seats}",
-                    self.lessons
-                );
-                std::fs::write(
-                    "lessons.csv",
-                    format!("name,region,day,begins,ends,seats\n{row}\n"),
+                (who, self.import(region, 10, seats))
+            }
+            Step::ImportNamesake(region) => (NATIONAL, self.import(region, 14, 1)),
+            Step::BookExamSoon(region) => {
+                let [at, ends] =
+                    [20, 80].map(|it| (Timestamp::now() + it.minutes()).strftime("%FT%TZ"));
+                let exam =
+                    format!("name = 'soon'\nregion = '{region}'\nat = '{at}'\nends = '{ends}'");
+                let file = format!("{}[[pool.booking]]\n{exam}", self.file.text());
+                event.dry_run = Some(preau_with("apply -f - --dry-run", &file).await);
+                (
+                    ADMIN,
+                    format!("booking set ent {region} soon --at {at} --ends {ends}"),
                 )
-                .unwrap();
-                (who, "booking import lessons.csv".into())
             }
             Step::RemoveRegion => (ADMIN, "region remove ent corse".into()),
         };
@@ -191,9 +204,9 @@ impl School {
         event.command = Some((ADMIN, applied));
     }
 
-    /// Opens a region, and lets the time pass in which every waiting page asks again.
-    async fn open_in_console(&self, region: &str, event: &mut Event) {
-        let options = options(Some("certs".as_ref()), ADMIN).unwrap();
+    /// Previews a change of a region in the console, and makes it.
+    async fn use_console(&self, who: &'static str, region: &str, action: Value, event: &mut Event) {
+        let options = options(Some("certs".as_ref()), who).unwrap();
         let nodes = self.country.cluster.addresses();
         let cluster = admin::cluster::Cluster::new(nodes, options, TIMEOUT).unwrap();
         let settings = Settings {
@@ -204,16 +217,32 @@ impl School {
             .await
             .unwrap();
         let console = Console::at(server.address());
-        let order = json!({ "pool": "ent", "region": region, "action": "open", "reason": "Back" });
-        event.room = Some(room(
-            &console.post("/api/forecast", &order).await.json(),
-            region,
-        ));
-        let answer = console.post("/api/change", &order).await;
-        let code = i32::from(answer.status != 200);
-        let (out, err) = (answer.text().into(), String::new());
-        event.command = Some((ADMIN, Ran { code, out, err }));
+        let order = json!({ "pool": "ent", "region": region, "action": action, "reason": "Test" });
+        let post = async |path| {
+            let answer = console.post(path, &order).await;
+            let code = i32::from(answer.status != 200);
+            let (out, err) = (answer.text().into(), String::new());
+            Ran { code, out, err }
+        };
+        event.dry_run = Some(post("/api/forecast").await);
+        event.command = Some((who, post("/api/change").await));
+    }
+
+    /// Opens a region, and lets the time pass in which every waiting page asks again.
+    async fn open_in_console(&self, region: &str, event: &mut Event) {
+        self.use_console(ADMIN, region, "open".into(), event).await;
+        let forecast = event.dry_run.as_ref().unwrap().out.parse().unwrap();
+        event.room = Some(room(&forecast, region));
         pass(60).await;
+    }
+
+    /// Writes a school's file with one lesson, and returns the command that imports it.
+    fn import(&self, region: &str, hour: u8, seats: u64) -> String {
+        let name = format!("latin-{}", self.lessons);
+        let row = format!("{name},{region},{NEXT_WEEK},{hour}:00,{hour}:15,{seats}");
+        let file = format!("name,region,day,begins,ends,seats\n{row}\n");
+        std::fs::write("lessons.csv", file).unwrap();
+        "booking import lessons.csv".into()
     }
 
     async fn give_lesson(&mut self, region: &'static str, pupils: usize, event: &mut Event) {

@@ -49,6 +49,8 @@ pub enum Step {
     Pass(u64),
     /// The clocks go to 9:00 on the next day.
     NextDay,
+    /// The clocks go to 8:35 on the next day, before the portal opens.
+    NextDawn,
     /// This many users come to a region.
     Arrive(&'static str, usize, Habit),
     /// The admin changes the file, and applies it with `--prune` after a dry run.
@@ -65,10 +67,16 @@ pub enum Step {
     ResetAll(&'static str),
     /// A region opens in the console, after its preview.
     OpenInConsole(&'static str),
+    /// An operator sets a region's ceiling in the console, after its preview.
+    CeilingInConsole(&'static str, &'static str, u64),
+    /// The admin books an exam that begins in 20 minutes, after a dry run of the same in the file.
+    BookExamSoon(&'static str),
     /// An exam of a region gets slots next week.
     BookExam(&'static str, &'static str, u64),
     /// A school of a region imports a lesson of this many seats for next week.
     Import(&'static str, &'static str, u64),
+    /// Another school of the region imports a lesson that has the name of the last one.
+    ImportNamesake(&'static str),
     /// A lesson is booked as far ahead as the book asks, and this many pupils come to it.
     Lesson(&'static str, usize),
     RemoveRegion,

@@ -19,10 +19,11 @@ pub fn check(journal: &Journal, verdict: &mut Verdict) {
             verdict.judge(is_fine, || format!("{step:?} has removed {what}"));
         };
         for booking in before.bookings.iter().filter(|it| !is_over(it, after)) {
-            let stays = after
-                .bookings
-                .iter()
-                .any(|it| is_same(it, booking, ["region", "name"]));
+            let stays = after.bookings.iter().any(|it| {
+                // No step moves a lesson.
+                let is_on_time = booking["lesson"] != true || period(it) == period(booking);
+                is_on_time && is_same(it, booking, ["region", "name"])
+            });
             let kind = if booking["lesson"] == true {
                 "lesson"
             } else {

@@ -4,7 +4,7 @@ use serde_json::Value;
 use testkit::Ran;
 
 use super::Verdict;
-use crate::weeks::journal::{Event, Journal};
+use crate::weeks::journal::{Event, Journal, items};
 use crate::weeks::steps::Step;
 
 pub fn check(journal: &Journal, verdict: &mut Verdict) {
@@ -12,7 +12,12 @@ pub fn check(journal: &Journal, verdict: &mut Verdict) {
         let Some((_, ran)) = &event.command else {
             continue;
         };
-        if let Some(dry_run) = &event.dry_run {
+        if let (Step::BookExamSoon(_), Some(dry_run)) = (event.step, &event.dry_run) {
+            let warns = |it: &Ran| (it.code, it.err.contains("warning"));
+            verdict.judge(warns(dry_run) == warns(ran), || {
+                format!("a file's booking gets {dry_run}, and the command's {ran}")
+            });
+        } else if let Some(dry_run) = &event.dry_run {
             verdict.judge(outcome(dry_run) == outcome(ran), || {
                 format!(
                     "the dry run of {:?} says {}, and then comes {}",
@@ -23,6 +28,12 @@ pub fn check(journal: &Journal, verdict: &mut Verdict) {
             });
         }
         if let (Step::OpenInConsole(region), Some(room)) = (event.step, event.room) {
+            let hosts = items(&event.after.pool["hosts"]).iter();
+            for host in hosts.filter(|it| it["mode"] != "open" && ran.code == 0) {
+                verdict.judge(ran.out.contains(host["name"].as_str().unwrap()), || {
+                    format!("the console has opened {region}, without a word of its stopped host")
+                });
+            }
             let period = event.before.at_s..event.after.at_s;
             let visits = journal.visits.iter().filter(|it| it.region == region);
             // A user who gives up has had a slot called for them.
