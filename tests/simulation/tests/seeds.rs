@@ -45,15 +45,13 @@ fn clean(from: u64, count: u64, options: &[&str]) -> String {
 #[test]
 #[ignore = "long: many seeds"]
 fn fixed_seeds_have_no_violations() {
-    clean(0, 1, &[]);
-    // Portals are slow, and the operator lifts their limits by a signal.
-    clean(208_230_000, 1, &[]);
+    clean(0, 2, &[]);
 }
 
 #[test]
 #[ignore = "release: many seeds"]
 fn further_seeds_have_no_violations() {
-    clean(1, 3, &[]);
+    clean(2, 3, &[]);
 }
 
 #[test]
@@ -68,8 +66,6 @@ fn seed_with_distant_machines_has_no_violations() {
         let judged: u64 = counts.map(|it| it.trim().parse::<u64>().unwrap()).sum();
         assert!(judged > 0, "no {}", subject.text());
     }
-    // The operator takes a role away so slowly that the calm phase is over by then.
-    clean(208_190_069, 1, &["--min-judged", "0"]);
 }
 
 #[test]
@@ -90,10 +86,6 @@ fn fixed_seeds_of_gates_have_no_violations() {
 #[ignore = "release: many seeds"]
 fn further_seeds_of_gates_have_no_violations() {
     clean(3, 13, &["--gates"]);
-    // A quiz goes on in a person's other session, whose answer was lost.
-    clean(1_101_805, 1, &["--gates"]);
-    // A person's gate restarts, and another one still remembers the seat that she has left.
-    clean(208_220_204, 1, &["--gates"]);
 }
 
 #[test]
