@@ -1,13 +1,11 @@
-//! Ordinary accidents of disks, clocks, addresses and data directories.
+//! Ordinary accidents of disks and data directories.
 
 use std::process::Command;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use rustix::process::Signal;
-use store::Snapshots;
 use testkit::certificates::ADMIN;
-use testkit::{Cluster, eventually};
+use testkit::{Cluster, TIMEOUT, eventually, within};
 use tokio::time::sleep;
 
 /// Restarts nodes with a fault of `faults.c`, which lasts while the file of its name exists.
@@ -103,9 +101,14 @@ async fn write_stops_a_node_if_its_disk_hangs_but_not_if_its_machine_was_frozen(
         let set = node.preau(&["pool", "set", "ent", "--capacity=2", "--timeout-ms=500"]);
         assert_ne!(set.code, 0, "{set}");
     }
-    let [mut hung, frozen] = nodes;
+    // The frozen node's write is the older one.
+    let [frozen, mut hung] = nodes;
     frozen.signal(1, Signal::STOP);
-    sleep(Duration::from_secs(31)).await;
+    let gives_up = within(3 * TIMEOUT, "the watchdog", async || {
+        let log = hung.log(1);
+        log.contains("so the disk hangs").then_some(()).ok_or(log)
+    });
+    gives_up.await.unwrap();
     frozen.signal(1, Signal::CONT);
     // The watchdog runs before the write ends.
     sleep(Duration::from_secs(1)).await;
@@ -113,103 +116,6 @@ async fn write_stops_a_node_if_its_disk_hangs_but_not_if_its_machine_was_frozen(
     change(&frozen, 3).await;
 
     assert!(!hung.wait_for_exit(1).await.success());
-    assert!(hung.log(1).contains("so the disk hangs"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for a calendar entry"]
-async fn calendar_goes_on_after_the_clock_was_a_month_ahead() {
-    let mut cluster = Cluster::start(3).await;
-    restart_with_fault(&mut cluster, &[1, 2, 3], "MONTH_AHEAD");
-    change(&cluster, 1).await;
-    let opens_s = Timestamp::now().as_second() + 15;
-    let [morning, night] = [0, -600].map(|s| Timestamp::from_second(opens_s + s).unwrap());
-    let budget = format!(
-        "[[pool]]\nname = 'ent'\ncapacity = 1\n\
-         [[pool.calendar]]\nname = 'morning'\nat = '{morning}'\naction = 'open'\n\
-         [[pool.calendar]]\nname = 'night'\ndays = 'mon-sun'\ntime = '{}'\nzone = 'UTC'\n\
-         action = 'close'\nreason = 'Night.'\n",
-        night.strftime("%H:%M")
-    );
-    let file = cluster.file("budget.toml");
-    std::fs::write(&file, budget).unwrap();
-    cluster.run(&["apply", "-f", file.to_str().unwrap()]);
-    // The night has begun, and new hours are in force at once.
-    cluster.run(&["pool", "open", "ent"]);
-    for (is_ahead, mode) in [(true, "closed"), (false, "open")] {
-        switch(&cluster, "MONTH_AHEAD", is_ahead);
-        eventually(mode, || async {
-            let pool = cluster.try_json(&["pool", "show", "ent"])?;
-            (pool["mode"] == mode).then_some(()).ok_or(pool.to_string())
-        })
-        .await;
-    }
-    cluster.run(&["pool", "close", "ent", "--reason", "Early."]);
-    eventually("the opening", || async {
-        let pool = cluster.try_json(&["pool", "show", "ent"])?;
-        (pool["mode"] == "open")
-            .then_some(())
-            .ok_or(pool.to_string())
-    })
-    .await;
-    assert!(Timestamp::now().as_second() >= opens_s, "opened too early");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for elections and timeouts"]
-async fn one_command_mends_the_addresses_of_one_node_or_of_all() {
-    let mut cluster = Cluster::start(3).await;
-    let one = follower(&cluster).await;
-    for (capacity, ids) in [(1, vec![one]), (2, vec![1, 2, 3])] {
-        let from = cluster.address(one).to_owned();
-        ids.iter().for_each(|&id| cluster.kill(id));
-        ids.iter().for_each(|&id| cluster.spawn_elsewhere(id));
-        let both = format!("at {from}, but it is at {} now", cluster.address(one));
-        cluster.wait_for_finding(&both).await;
-        assert!(cluster.log(one).contains(&both), "{}", cluster.log(one));
-
-        let moved = Vec::from_iter(
-            ids.iter()
-                .map(|&id| format!("{id}={}", cluster.address(id))),
-        );
-        let moved = moved.iter().map(String::as_str);
-        cluster.run(&Vec::from_iter(["member", "move"].into_iter().chain(moved)));
-        change_everywhere(&cluster, capacity).await;
-        cluster.wait_for_health().await;
-        cluster.wait_until_stored().await;
-    }
-    // The addresses are in the log, and not only in memory.
-    (1..=3).for_each(|id| cluster.kill(id));
-    (1..=3).for_each(|id| cluster.spawn(id));
-    change_everywhere(&cluster, 3).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits until the leader misses the node"]
-async fn node_that_has_moved_without_its_data_is_found_and_told_the_cure() {
-    let mut cluster = Cluster::start(3).await;
-    let id = follower(&cluster).await;
-    let (from, left_behind) = (cluster.address(id).to_owned(), cluster.file("left"));
-    cluster.kill(id);
-    std::fs::rename(cluster.data(id), &left_behind).unwrap();
-    cluster.spawn_elsewhere(id);
-    let both = format!("at {from}, but it is at {} now", cluster.address(id));
-    cluster.wait_for_finding(&both).await;
-
-    let moved = format!("{id}={}", cluster.address(id));
-    let refused = cluster.preau(&["member", "move", &moved]);
-    assert_eq!(refused.code, 1, "{refused}");
-    for words in ["has an empty log", &format!("member replace {id} NEW")] {
-        assert!(refused.err.contains(words), "{refused}");
-    }
-
-    cluster.kill(id);
-    cluster.delete_data(id);
-    std::fs::rename(left_behind, cluster.data(id)).unwrap();
-    cluster.spawn(id);
-    cluster.wait_until_up(id).await;
-    cluster.run(&["member", "move", &moved]);
-    change_everywhere(&cluster, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -290,61 +196,6 @@ async fn node_that_starts_from_an_older_copy_is_reported_and_catches_up() {
     cluster.wait_for_finding(&finding).await;
     change_everywhere(&cluster, 6).await;
     assert!(cluster.log(id).contains("has gone back in time"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for a checksum"]
-async fn node_whose_state_differs_stops_for_good() {
-    let mut cluster = Cluster::start_with(&["--raft-snapshot-every", "100"]).await;
-    let id = follower(&cluster).await;
-    // Valid in itself, like the state that a bug in a rule would leave.
-    let mut bodies = Vec::new();
-    for capacities in [1..=120, 121..=240] {
-        for capacity in capacities {
-            change(&cluster, capacity).await;
-        }
-        change_everywhere(&cluster, 0).await;
-        cluster.terminate(id).await;
-        let snapshots = Snapshots::open(&cluster.data(id).join("snapshots")).unwrap();
-        let latest = snapshots.latest().unwrap();
-        bodies.push(latest.read_all().unwrap());
-        let mut writer = snapshots.begin(latest.meta).unwrap();
-        writer.write(&bodies[0]).unwrap();
-        writer.finish().unwrap();
-        cluster.spawn(id);
-    }
-    assert_ne!(bodies[0], bodies[1]);
-
-    let words = "differs from that of the majority";
-    for capacity in 100..300 {
-        if cluster.log(id).contains(words) {
-            break;
-        }
-        change(&cluster, capacity).await;
-        sleep(Duration::from_millis(500)).await;
-    }
-    assert!(!cluster.wait_for_exit(id).await.success());
-    let finding = format!("The state of node {id} differs");
-    cluster.wait_for_finding(&finding).await;
-    cluster.spawn(id);
-    assert!(!cluster.wait_for_exit(id).await.success());
-    assert!(cluster.log(id).lines().last().unwrap().contains(words));
-    change_everywhere(&cluster, 1).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for elections and timeouts"]
-async fn diagnosis_names_a_frozen_leader_and_a_lost_majority() {
-    let mut cluster = Cluster::start(3).await;
-    let leader = cluster.leader().await;
-    cluster.signal(leader, Signal::STOP);
-    cluster.wait_for_finding(&format!("node {leader} (")).await;
-    let other = leader % 3 + 1;
-    cluster.kill(other);
-    cluster.wait_for_finding("Only 1 of 3 voters").await;
-    cluster.signal(leader, Signal::CONT);
-    cluster.spawn(other);
-    cluster.wait_for_health().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

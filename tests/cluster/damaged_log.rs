@@ -1,10 +1,8 @@
 //! One bit of a node's log flips while the node is stopped.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use testkit::Cluster;
-use tokio::time::sleep;
 
 use crate::load::Load;
 
@@ -14,7 +12,7 @@ async fn node_with_a_damaged_log_refuses_to_start_and_says_what_to_do() {
     let mut cluster = Cluster::start(3).await;
     let load = Load::start(&cluster, 2);
     load.check(&cluster).await;
-    sleep(Duration::from_millis(300)).await;
+    cluster.wait_until_stored().await;
     let damaged = if cluster.leader().await == 3 { 2 } else { 3 };
     assert!(cluster.terminate(damaged).await.success());
 

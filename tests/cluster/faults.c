@@ -1,9 +1,8 @@
-/* Preloaded into a node, to give it a bad disk or a wrong clock. Each fault lasts while the file
- * exists that its environment variable names. */
+/* Preloaded into a node, to give it a bad disk. Each fault lasts while the file exists that its
+ * environment variable names. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 static int is_on(const char *variable) {
@@ -21,11 +20,3 @@ static int delay_sync(const char *name, int file) {
 int fsync(int file) { return delay_sync("fsync", file); }
 
 int fdatasync(int file) { return delay_sync("fdatasync", file); }
-
-int clock_gettime(clockid_t clock, struct timespec *time) {
-    static int (*real)(clockid_t, struct timespec *);
-    if (real == NULL) real = dlsym(RTLD_NEXT, "clock_gettime");
-    int result = real(clock, time);
-    if (clock == CLOCK_REALTIME && is_on("MONTH_AHEAD")) time->tv_sec += 31 * 86400;
-    return result;
-}

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use testkit::Cluster;
-use tokio::time::sleep;
 
 use crate::load::Load;
 
@@ -14,7 +13,7 @@ const MAX_GAP: Duration = Duration::from_secs(10);
 async fn no_lease_is_lost_when_the_leader_is_killed() {
     let mut cluster = Cluster::start(3).await;
     let load = Load::start(&cluster, 8);
-    sleep(Duration::from_millis(2_500)).await;
+    load.wait_until_busy(&cluster).await;
     let leader = cluster.leader().await;
     cluster.kill(leader);
     let next = cluster.leader().await;
@@ -30,7 +29,7 @@ async fn no_lease_is_lost_when_the_leader_is_killed() {
 async fn no_lease_is_lost_when_all_nodes_are_killed() {
     let mut cluster = Cluster::start(3).await;
     let load = Load::start(&cluster, 8);
-    sleep(Duration::from_millis(2_500)).await;
+    load.wait_until_busy(&cluster).await;
     for id in 1..=3 {
         cluster.kill(id);
     }
@@ -48,7 +47,7 @@ async fn no_lease_is_lost_when_all_nodes_are_killed() {
 async fn leader_hands_over_before_it_stops() {
     let mut cluster = Cluster::start(3).await;
     let load = Load::start(&cluster, 6);
-    sleep(Duration::from_millis(2_500)).await;
+    load.wait_until_busy(&cluster).await;
     let leader = cluster.leader().await;
     let status = cluster.terminate(leader).await;
     assert!(status.success(), "{status}: {}", cluster.log(leader));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::v1;
 use serde::Deserialize;
-use testkit::{Cluster, Process, TIMEOUT};
+use testkit::{Cluster, Process, TIMEOUT, number, until};
 
 const HOLDERS: u64 = 32;
 const SLOTS: u64 = 100;
@@ -39,6 +39,16 @@ impl Load {
             duration: Duration::from_secs(seconds),
             record,
         }
+    }
+
+    /// Waits until each holder has taken its lease, and renewed it.
+    pub async fn wait_until_busy(&self, cluster: &Cluster) {
+        until("the load", async || {
+            let listed = cluster.try_json(&["lease", "list"]).unwrap_or_default();
+            let leases = listed["leases"].as_array().into_iter().flatten();
+            leases.filter(|it| number(it, "seq") > 1).count() as u64 == HOLDERS
+        })
+        .await;
     }
 
     /// Waits for the end of the load, and checks its record.

@@ -1,11 +1,10 @@
-//! The admin means another node, file or holder, or a job runs at the worst moment.
+//! The admin means another file or holder, or a job runs at the worst moment.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Stdio;
 
-use rustix::process::Signal;
 use serde_json::Value;
 use testkit::{Cluster, Ran, command, preau};
 
@@ -13,63 +12,11 @@ fn words(command: &str) -> Vec<&str> {
     command.split(' ').collect()
 }
 
-async fn with_budget(nodes: u64) -> Cluster {
-    let cluster = Cluster::start(nodes).await;
+async fn with_budget() -> Cluster {
+    let cluster = Cluster::start(1).await;
     cluster.operate("pool set ent --capacity 100").await;
     cluster.operate("region set ent corse").await;
     cluster
-}
-
-/// Returns the leader, and then the followers.
-async fn roles(cluster: &Cluster) -> [u64; 3] {
-    let leader = cluster.leader().await;
-    [0, 1, 2].map(|nth| (leader + nth - 1) % 3 + 1)
-}
-
-#[track_caller]
-fn assert_refused(cluster: &Cluster, command: &str, down: u64) {
-    let error = cluster.preau(&words(command)).failed(1);
-    let named = format!("node {down} at {} did not answer", cluster.address(down));
-    assert!(error.contains(&named), "{command}: {error}");
-    cluster.run(&words("lease take ent corse portal --wanted 1"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: each refusal waits for the dead node"]
-async fn change_of_the_members_that_needs_a_dead_node_is_refused() {
-    let mut cluster = with_budget(3).await;
-    let [leader, follower, dead] = roles(&cluster).await;
-    cluster.add(4);
-    let learner = format!("member add 4={}", cluster.address(4));
-    cluster.operate(&learner).await;
-    cluster.wait_until_stored().await;
-    cluster.kill(dead);
-    // At once, while the leader has yet to miss an answer.
-    assert_refused(&cluster, &format!("member remove {follower}"), dead);
-    assert_refused(&cluster, &format!("member remove {leader}"), dead);
-    assert_refused(&cluster, &format!("leader transfer --to {dead}"), dead);
-    cluster.signal(4, Signal::STOP);
-    cluster.run(&words("pool set ent --capacity 101"));
-    let error = cluster
-        .preau_at(leader, &words("member promote 4"))
-        .failed(1);
-    assert!(error.contains(" and node 4 at "), "{error}");
-    cluster.signal(4, Signal::CONT);
-    assert!(!cluster.run(&["audit"]).contains("removed"));
-
-    let moved = cluster.json(&words("leader transfer"));
-    assert_eq!(moved["leader_id"], follower);
-    // The wrong node goes, but a majority works.
-    let ran = cluster.preau(&words(&format!(
-        "member replace {leader} 4={}",
-        cluster.address(4)
-    )));
-    assert!(
-        ran.code == 0 && ran.err.contains(&format!("node {dead} at ")),
-        "{ran}"
-    );
-    let ran = cluster.preau_at(follower, &words(&format!("member remove {dead}")));
-    assert!(ran.code == 0 && ran.err.contains("2 voters"), "{ran}");
 }
 
 async fn lose_data(cluster: &mut Cluster) {
@@ -85,7 +32,7 @@ fn inspect(file: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hourly_backup_never_costs_the_last_good_one() {
-    let mut cluster = with_budget(1).await;
+    let mut cluster = with_budget().await;
     let file = cluster.file("ent.backup").display().to_string();
     let backup = ["backup", &file];
     cluster.run(&backup);
@@ -145,7 +92,7 @@ async fn hourly_backup_never_costs_the_last_good_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_goes_through_pipes_without_a_file() {
-    let (old, new) = (with_budget(1).await, Cluster::start(1).await);
+    let (old, new) = (with_budget().await, Cluster::start(1).await);
     let dir = tempfile::tempdir().unwrap();
     let at = |cluster: &Cluster, verb| {
         let mut preau = command();
@@ -165,7 +112,7 @@ async fn backup_goes_through_pipes_without_a_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn file_that_is_stdout_gets_no_message() {
-    let cluster = with_budget(1).await;
+    let cluster = with_budget().await;
     let (link, copy) = (cluster.file("link"), cluster.file("copy"));
     std::os::unix::fs::symlink("/dev/fd/1", &link).unwrap();
     for path in ["/dev/fd/1", "/proc/self/fd/1", link.to_str().unwrap()] {
@@ -214,7 +161,7 @@ async fn admin_cannot_lock_all_admins_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unset_variable_widens_no_command() {
-    let cluster = with_budget(1).await;
+    let cluster = with_budget().await;
     let before = cluster.run(&["audit"]);
     for line in [
         "pool close ent --reason Test --region",
@@ -248,7 +195,7 @@ async fn unset_variable_widens_no_command() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn server_in_utc_and_overseas_regions_follow_the_calendars_clock() {
-    let cluster = with_budget(1).await;
+    let cluster = with_budget().await;
     let file =
         "[[pool]]\nname = 'ent'\ncapacity = 9\n[[pool.region]]\nname = 'la-reunion'\nnominal = 1";
     cluster.preau_with(&words("apply -f -"), file).ok();

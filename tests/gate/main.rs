@@ -8,6 +8,7 @@
     reason = "tests"
 )]
 
+mod access_log;
 mod accidents;
 mod api;
 mod applications;
@@ -16,7 +17,6 @@ mod connected_portal;
 mod crashes;
 mod diagnosis;
 mod full;
-mod grace;
 mod half_failures;
 mod journey;
 mod libraries;
@@ -24,10 +24,8 @@ mod like_nginx;
 mod mistakes;
 mod monitoring;
 mod one_address;
-mod operating;
 mod orchestrator;
 mod overseas;
-mod pictures;
 mod plain_balancers;
 mod proxies;
 mod proxy_process;
@@ -47,7 +45,6 @@ mod site;
 mod sso;
 mod transparency;
 mod trial;
-mod trial_slips;
 mod upgrade;
 mod upgraded_gates;
 mod upstream;

@@ -1,6 +1,7 @@
 //! Real proxies as child processes. The files in `deploy` pass every request through the gate. The
 //! folder `asking` has the files of release 0.7.0, which only ask the gate.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -32,10 +33,25 @@ pub struct ProxyProcess {
     pub port: u16,
     /// Port for HTTPS after [`Proxy::start_nginx_with_tls`], or of Traefik's inner entry point.
     pub second_port: u16,
+    log: PathBuf,
     _process: Process,
 }
 
 impl ProxyProcess {
+    /// Waits until HAProxy has taken back each gate that it has found to be down.
+    pub async fn wait_until_haproxy_uses_all(&self) {
+        eventually("HAProxy uses all gates", async || {
+            let log = std::fs::read_to_string(&self.log).unwrap();
+            let changes = log
+                .lines()
+                .filter_map(|it| it.split_once("Server ")?.1.split_once(" is "));
+            let last_by_gate = BTreeMap::from_iter(changes);
+            let are_up = last_by_gate.values().all(|it| it.starts_with("UP"));
+            are_up.then_some(()).ok_or(format!("{last_by_gate:?}"))
+        })
+        .await;
+    }
+
     /// Starts HAProxy as a plain balancer before the gates: with its default checks, and no retry.
     /// `lines` may override that.
     pub async fn plain_haproxy(binary: &Path, site: &Site, lines: &str) -> Self {
@@ -55,6 +71,7 @@ impl ProxyProcess {
             port,
             second_port: 0,
             _process: Process::start(&mut command, &log).unwrap(),
+            log,
         };
         eventually("HAProxy", || async {
             User::new(port).get("/preau/ready", &[]).await
@@ -160,8 +177,10 @@ impl Proxy {
         let file = site.cluster.file(&format!("{self:?}/preau.conf"));
         std::fs::write(&file, change(std::fs::read_to_string(&file).unwrap())).unwrap();
         run(Command::new(binary).args(command.get_args()).arg("-t")).ok()?;
-        let process = Process::start(&mut command, &site.cluster.file(&format!("{self:?}.log")));
+        let log = site.cluster.file(&format!("{self:?}.log"));
+        let process = Process::start(&mut command, &log);
         let running = ProxyProcess {
+            log,
             port,
             second_port: 0,
             _process: process.unwrap().with_workers(),
@@ -298,8 +317,10 @@ impl Proxy {
         (mut command, [port, second_port]): (Command, [u16; 2]),
         site: &Site,
     ) -> ProxyProcess {
-        let process = Process::start(&mut command, &site.cluster.file(&format!("{self:?}.log")));
+        let log = site.cluster.file(&format!("{self:?}.log"));
+        let process = Process::start(&mut command, &log);
         let running = ProxyProcess {
+            log,
             port,
             second_port,
             _process: process.unwrap().with_workers(),

@@ -6,9 +6,8 @@
 use rustix::process::Signal;
 use testkit::Cluster;
 use testkit::network::{Links, Proxies};
-use testkit::recovery::{SLOTS, WINDOW, Watch};
+use testkit::recovery::{SLOTS, Watch};
 use testkit::site::{HIGH_RATES, PORTAL_URL};
-use tokio::time::sleep;
 
 use crate::connected_portal::settings;
 use crate::proxy_process::{Proxy, ProxyProcess};
@@ -16,7 +15,7 @@ use crate::site::{Site, caller, server};
 
 pub struct Region {
     pub watch: Watch,
-    _balancer: ProxyProcess,
+    balancer: ProxyProcess,
     pub site: Site,
     /// The ways to each gate from the others, and to each node.
     pub proxies: Proxies,
@@ -36,7 +35,7 @@ impl Region {
         let balancer = Proxy::HaproxyAuth.start(&haproxy, &site).await;
         Some(Self {
             watch: Watch::start(&site.portal, balancer.port, site.api_ports()).await,
-            _balancer: balancer,
+            balancer,
             site,
             proxies,
         })
@@ -55,7 +54,7 @@ impl Region {
         for nth in 0..self.site.gates().len() {
             self.site.wait_until_ready(nth).await;
         }
-        sleep(WINDOW / 2).await;
+        self.balancer.wait_until_haproxy_uses_all().await;
     }
 }
 

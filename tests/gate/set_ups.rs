@@ -3,6 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
+use testkit::trial::check;
 use testkit::user::{APP, BROWSER, User, fill};
 use testkit::{Cluster, Process, free_port, until};
 use tokio::time::sleep;
@@ -11,15 +12,8 @@ use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::site::Site;
 use crate::trial::trial;
 
-async fn two_gates(slots: usize, upstreams: Option<[u16; 2]>) -> Site {
-    let mut site = Site::prepare(Cluster::start(1).await, "", "", slots, 2).await;
-    for nth in 0..2 {
-        if let Some(ports) = upstreams {
-            site.set_upstream(nth, &format!("http://127.0.0.1:{}", ports[nth]));
-        }
-        site.spawn_gate(nth);
-        site.wait_until_ready(nth).await;
-    }
+async fn two_gates(slots: usize) -> Site {
+    let site = Site::start_with(Cluster::start(1).await, "", "", slots, 2).await;
     site.wait_until_met().await;
     site
 }
@@ -67,21 +61,13 @@ async fn balancer(site: &Site, lines: &str) -> Option<(Process, u16)> {
     Some((nginx(site, port, &lines).await?, port))
 }
 
-#[track_caller]
-fn check(found: Result<String, String>, wanted: Result<&str, &str>) {
-    match (&found, wanted) {
-        (Ok(said), Ok(words)) | (Err(said), Err(words)) if said.contains(words) => {}
-        _ => panic!("{found:?} instead of {wanted:?}"),
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: HAProxy checks every 2 s"]
 async fn balancer_that_checks_the_portal_keeps_the_gates_of_a_full_one() {
     let Some(haproxy) = Proxy::Haproxy.find_or_skip().await else {
         return;
     };
-    let (site, mut balancers) = (two_gates(1, None).await, Vec::new());
+    let (site, mut balancers) = (two_gates(1).await, Vec::new());
     let [mut pupil, mut next] = fill(site.gate(0).port).await;
     for lines in [
         "option httpchk GET /\nhttp-check expect string portal",
@@ -109,10 +95,7 @@ async fn balancer_that_checks_the_portal_keeps_the_gates_of_a_full_one() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "release: makes four trials"]
 async fn trial_names_a_balancer_that_takes_refusals_for_failures() {
-    let (site, wanted) = (
-        two_gates(100, None).await,
-        Err("as it will to seated users"),
-    );
+    let (site, wanted) = (two_gates(100).await, Err("as it will to seated users"));
     for status in [503, 429] {
         let lines = format!("proxy_next_upstream error http_{status};");
         if let Some((_nginx, port)) = balancer(&site, &lines).await {
@@ -132,7 +115,7 @@ async fn trial_names_a_balancer_that_takes_refusals_for_failures() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "release: a rate limit slows a trial"]
 async fn trial_meets_a_cache_a_rate_limit_and_a_silent_gate() {
-    let site = two_gates(100, None).await;
+    let site = two_gates(100).await;
     let cache = "proxy_cache pages; proxy_cache_valid 200 1m; proxy_no_cache $http_cookie;
                  proxy_cache_bypass $http_cookie; proxy_ignore_headers Set-Cookie Cache-Control;";
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -155,42 +138,5 @@ async fn trial_meets_a_cache_a_rate_limit_and_a_silent_gate() {
         if let Some((_nginx, port)) = balancer(&site, lines).await {
             check(trial(&site, port, "/"), wanted);
         }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: makes six trials"]
-async fn trial_judges_where_the_portal_sends_its_users() {
-    let ports @ [first, second] = [free_port(), free_port()];
-    let site = two_gates(100, Some(ports)).await;
-    let portal = format!(
-        "server {{
-             listen 127.0.0.1:{first}; listen 127.0.0.1:{second}; absolute_redirect off;
-             location / {{ return 200 '<p>Bonjour'; }}
-             location = /élèves {{ return 302 /moodle/; }}
-             location = /own {{ return 302 /own/port; }}
-             location = /own/port {{ return 301 http://127.0.0.1:{first}/; }}
-             location = /cas {{ return 302 http://127.0.0.1:{first}/login?service=a; }}
-             location = /loop {{ return 302 /loop; }}
-             location = /moved {{ return 302 /broken; }}
-             location = /broken {{ return 500; }}
-             location = /one {{ if ($server_port = {second}) {{ return 403; }} return 200; }}
-         }}"
-    );
-    let Some((_portal, (_nginx, port))) = nginx(&site, first, &portal)
-        .await
-        .zip(balancer(&site, "").await)
-    else {
-        return;
-    };
-    for (path, wanted) in [
-        ("/élèves", Ok("/moodle/ lacks /preau/session.js")),
-        ("/own", Err("where no gate counts them")),
-        ("/cas", Ok("the login at")),
-        ("/loop", Err("redirects without end")),
-        ("/moved", Err("/broken answers 500")),
-        ("/one", Err(r#"403 Forbidden through gate \"gate-1"#)),
-    ] {
-        check(trial(&site, port, path), wanted);
     }
 }

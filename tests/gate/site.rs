@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use preau::crowd::{Crowd, Tally};
 use rustix::process::Signal;
+use serde_json::Value;
 use testkit::network::{OWN_ADDRESS, Proxies};
-use testkit::{Cluster, Process, eventually, free_port, until, without_settings};
+use testkit::{Cluster, Process, TIMEOUT, eventually, free_port, until, within, without_settings};
 
 pub use needs::run;
 
@@ -175,7 +176,6 @@ impl Site {
         let gate = self.gate(nth);
         let settings = settings.replace("API_PORT", &gate.api_port.to_string());
         let settings = settings.replace("GATE_PORT", &gate.port.to_string());
-        let settings = settings.replace("GATE_ROOM", ["east", "west"][nth % 2]);
         let config = format!(
             "pool = \"{POOL}\"\nregion = \"{REGION}\"\nname = \"gate-{nth}\"\nnodes = {nodes:?}\nkeys = {keys:?}\n\
              lease_file = {lease_file:?}\n\
@@ -309,6 +309,22 @@ impl Site {
     /// Kills a gate, so that it can't clean up.
     pub fn kill_gate(&mut self, nth: usize) {
         drop(self.gates[nth].process.take().expect("a running gate"));
+    }
+
+    /// Waits until `doctor` misses a killed gate, and removes it as an operator then does.
+    pub async fn remove_dead_gate(&self, nth: usize) {
+        let name = format!("gate-{nth}");
+        let is_it = |it: &Value| {
+            let problem = it["problem"].as_str().unwrap();
+            problem.contains(&name) && problem.contains("has not reported")
+        };
+        let missed = within(3 * TIMEOUT, "the dead gate", async || {
+            let findings = self.cluster.findings()?;
+            let is_missed = findings.iter().any(is_it);
+            is_missed.then_some(()).ok_or(format!("{findings:?}"))
+        });
+        missed.await.unwrap();
+        self.cluster.run(&["holder", "remove", &name, "--stopped"]);
     }
 
     /// Stops a gate with SIGTERM, and waits until it has ended.

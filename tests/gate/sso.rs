@@ -53,9 +53,7 @@ async fn pupil_logs_in_works_past_her_limit_and_logs_out_of_a_full_ent_while_a_g
         let dead = site.busiest_gate().await;
         let used = site.metric_at(dead, "in_use_slots").await;
         site.kill_gate(dead);
-        sleep(Duration::from_secs(15)).await;
-        let name = format!("gate-{dead}");
-        site.cluster.run(&["holder", "remove", &name, "--stopped"]);
+        site.remove_dead_gate(dead).await;
         std::fs::write(done, "").unwrap();
         used
     };

@@ -1,28 +1,20 @@
 //! The trial visit of `preau doctor --url`, and what plain `doctor` sees of a wrong set-up.
 
-use std::time::{Duration, Instant};
-
 use futures_util::future::join_all;
-use testkit::site::{HIGH_RATES, POOL, REGION};
-use testkit::user::{APP, BROWSER, IMAGE, User, attribute};
-use testkit::{Cluster, eventually};
+use testkit::site::HIGH_RATES;
+use testkit::trial::{check, outcome};
+use testkit::user::{BROWSER, User};
+use testkit::{Cluster, eventually, releases};
 use tokio::task::block_in_place;
-use tokio::time::sleep;
 
-use crate::diagnosis::codes;
 use crate::proxy_process::{Proxy, ProxyProcess};
-use crate::site::{Site, secure_cluster};
+use crate::site::Site;
 
 /// Returns what a trial visit has checked, or the problems that it has found.
 pub fn trial(site: &Site, port: u16, path: &str) -> Result<String, String> {
     let url = format!("http://127.0.0.1:{port}{path}");
     let report = block_in_place(|| site.cluster.try_json(&["doctor", "--url", &url])).unwrap();
-    let findings = report["findings"].as_array().unwrap().iter();
-    let findings = findings.filter(|it| it["problem"].as_str().unwrap().contains("trial visit"));
-    match String::from_iter(findings.map(ToString::to_string)) {
-        none if none.is_empty() => Ok(format!("{} {}", report["checked"], report["not_checked"])),
-        some => Err(some),
-    }
+    outcome(&report)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,54 +35,6 @@ async fn trial_meets_every_gate_behind_each_proxy() {
     assert!(site.portal.requests().max_concurrent() <= 1);
     site.wait_for_sum("in_use_slots", 0).await;
     assert_eq!(site.cluster.findings(), Ok(Vec::new()));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: a trial in a full portal waits"]
-async fn trial_needs_an_operator_and_overtakes_no_one() {
-    let (cluster, tls) = secure_cluster(1).await;
-    let site = Site::start_with(cluster, "", &tls, 1, 2).await;
-    let (cluster, port) = (&site.cluster, site.gate(0).port);
-    let url = format!("http://127.0.0.1:{port}");
-    cluster.new_cert(&["viewer"]);
-    cluster.run(&["access", "grant", "viewer", "viewer"]);
-    let refused = cluster.preau_as("viewer", &["doctor", "--url", &url]);
-    assert!(refused.code != 0 && refused.out.contains("No trial visit"));
-
-    let link = || {
-        let report = block_in_place(|| cluster.try_json(&["doctor", "--url", &url, "--link"]));
-        report.unwrap()
-    };
-    let report = link();
-    let said = report.to_string();
-    assert!(
-        said.contains("through 1 gate") && said.contains("gate-1"),
-        "{said}"
-    );
-    assert_eq!(site.portal.requests().sessions.len(), 1, "{said}");
-
-    // The link works in a browser, and a guessed one doesn't.
-    let path = report["link"].as_str().unwrap().strip_prefix(&url).unwrap();
-    let mut operator = User::new(port);
-    let opened = operator.get(path, BROWSER).await.unwrap();
-    assert_eq!(
-        (
-            opened.status.as_u16(),
-            opened.set_cookies("preau-trial").len()
-        ),
-        (303, 1)
-    );
-    let guessed = operator.get("/preau/trial?key=1", BROWSER).await.unwrap();
-    assert!(guessed.set_cookies("preau-trial").is_empty());
-
-    let (mut seated, mut waiting) = (User::new(port), User::new(port));
-    seated.get_in().await;
-    waiting.queue().await;
-    let said = link().to_string();
-    assert!(said.contains("whether the visit enters"), "{said}");
-    seated.leave().await;
-    waiting.get_in().await;
-    assert_eq!(site.portal.requests().sessions.len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,24 +82,22 @@ async fn trial_names_a_server_that_goes_around_the_gate_and_a_lost_script() {
     }
 }
 
-/// A portal whose five slots are taken, behind nginx.
-async fn full_site(
-    proxy: Proxy,
-    settings: &str,
-    change: (&str, &str),
-) -> Option<(Site, ProxyProcess, Vec<User>)> {
+/// A portal whose five slots are taken, behind an nginx that asks.
+async fn full_site(settings: &str, change: (&str, &str)) -> Option<(Site, ProxyProcess)> {
     let nginx = Proxy::Nginx.find_or_skip().await?;
     let pool = "[[pool.class]]\nname = 'teachers'\n[pool.session]\nidle_s = 600";
     let mut site = Site::start_with(Cluster::start(1).await, pool, HIGH_RATES, 5, 1).await;
     let mut seated = Vec::from_iter((0..5).map(|_| User::new(site.gate(0).port)));
     join_all(seated.iter_mut().map(User::get_in)).await;
     // The lease file learns of the sessions with the next report.
-    sleep(Duration::from_secs(2)).await;
+    site.wait_for_report(5).await;
     site.restart_with(0, |file| format!("{settings}\n{file}"))
         .await;
     let change = |file: String| file.replace(change.0, change.1);
-    let proxy = proxy.start_nginx_with(&nginx, &site, change).await.unwrap();
-    Some((site, proxy, seated))
+    let proxy = Proxy::NginxAuth
+        .start_nginx_with(&nginx, &site, change)
+        .await;
+    Some((site, proxy.unwrap()))
 }
 
 /// Opens the portal like a browser, which drops the cookies of another domain.
@@ -192,7 +134,7 @@ async fn plain_doctor_names_what_a_gate_can_know_of_a_mistake() {
         (bypass, same, "nearly all pages bypass it"),
     ];
     join_all(cases.map(async |(settings, change, words)| {
-        let Some((site, proxy, _)) = full_site(Proxy::NginxAuth, settings, change).await else {
+        let Some((site, proxy)) = full_site(settings, change).await else {
             return;
         };
         eventually(words, || async {
@@ -207,57 +149,14 @@ async fn plain_doctor_names_what_a_gate_can_know_of_a_mistake() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: watches a full portal for 45 s"]
-async fn full_portal_with_robots_and_monitors_is_well_and_says_why_users_wait() {
-    let Some((site, proxy, mut seated)) = full_site(Proxy::Nginx, "", ("server", "server")).await
-    else {
+#[ignore = "release: builds the release"]
+async fn rules_at_gates_of_older_releases_are_not_checked() {
+    let Some(old) = releases::of("0.5.0") else {
         return;
     };
-    let mut waiting = come(proxy.port).await;
-    let crawler = [("accept", "text/html"), ("user-agent", "Googlebot/2.1")];
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(45) {
-        for (path, headers) in [
-            ("/apple-touch-icon.png", &[("accept", "*/*")][..]),
-            ("/favicon.ico", IMAGE),
-            ("/robots.txt", &[]),
-            ("/wp-login.php", &[]),
-            ("/api/health", APP),
-            ("/", &crawler),
-            // A monitor that passes for a browser, and keeps no cookie.
-            ("/", BROWSER),
-        ] {
-            User::new(proxy.port).get(path, headers).await.unwrap();
-        }
-        page_without_cookies(proxy.port, "/").await;
-        for user in &mut seated {
-            assert_eq!(
-                user.at(proxy.port).get("/", BROWSER).await.unwrap().status,
-                200
-            );
-        }
-        assert_eq!(waiting.state().await, "waiting");
-        assert_eq!(site.cluster.findings(), Ok(Vec::new()));
-        sleep(Duration::from_secs(1)).await;
-    }
-    assert!(codes(&site).is_empty());
-    let said = site.cluster.preau(&["doctor"]).out;
-    let why = "the portal is full, with a capacity of 5 slots";
-    assert!(said.contains(why) && said.contains(REGION), "{said}");
-    site.cluster
-        .run(&["pool", "pause", POOL, "--reason", "Test."]);
-    waiting.wait_for_state("paused").await;
-}
-
-/// Follows redirects like a browser that blocks cookies, and returns the page that says so.
-pub async fn page_without_cookies(port: u16, path: &str) -> String {
-    let mut path = path.to_owned();
-    loop {
-        let answer = User::new(port).get(&path, BROWSER).await.unwrap();
-        if !answer.status.is_redirection() {
-            assert_eq!(attribute(&answer, "data-state"), "no-cookies");
-            return String::from_utf8_lossy(&answer.body).into();
-        }
-        path = answer.header("location").into();
-    }
+    let mut site = Site::with_defaults(100, "", testkit::site::RULES[0]).await;
+    site.cluster.program = old.program;
+    site.restart_with(0, |file| file).await;
+    let found = trial(&site, site.gate(0).port, "/cas/login");
+    check(found, Ok("the rules (a gate is of 0.5.0"));
 }

@@ -1,18 +1,14 @@
-//! The gate as proxy, where it takes a process or real time. `gate::proxy` tests the rest.
+//! The gate as proxy, where it takes a process. `gate::proxy` tests the rest.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use axum::extract::ConnectInfo;
 use testkit::http2::{post_before_cancelled, send_frames};
 use testkit::site::PORTAL_URL;
 use testkit::user::{BROWSER, User};
 use testkit::{Cluster, Process, eventually, free_port};
 use tokio::io::AsyncWriteExt as _;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use crate::connected_portal::settings;
@@ -62,43 +58,6 @@ async fn idle_connections_lock_no_one_out_of_a_gate_with_few_open_files() {
             assert_eq!(operator.unwrap().status, 200);
         }
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for connections to age"]
-async fn no_connection_to_the_portal_is_used_for_long_so_that_the_gate_follows_its_name() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut site = prepare("").await;
-    site.set_upstream(
-        0,
-        &format!("http://localhost:{}", listener.local_addr().unwrap().port()),
-    );
-    let uses = Arc::new(Mutex::new(BTreeMap::<SocketAddr, Vec<Instant>>::new()));
-    let noted = Arc::clone(&uses);
-    let portal = axum::Router::new().fallback(async move |ConnectInfo(peer)| {
-        noted
-            .lock()
-            .unwrap()
-            .entry(peer)
-            .or_default()
-            .push(Instant::now());
-    });
-    let portal = portal.into_make_service_with_connect_info::<SocketAddr>();
-    tokio::spawn(axum::serve(listener, portal).into_future());
-    site.spawn_gate(0);
-    site.wait_until_ready(0).await;
-    let mut pupil = User::new(site.gate(0).port);
-    pupil.get_in().await;
-    for _ in 0..200 {
-        assert_eq!(pupil.get("/", BROWSER).await.unwrap().status, 200);
-        sleep(Duration::from_millis(200)).await;
-    }
-    let uses = uses.lock().unwrap();
-    let longest = uses.values().map(|it| it[it.len() - 1] - it[0]).max();
-    assert!(
-        (20..35).contains(&longest.unwrap().as_secs()),
-        "{longest:?}"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -64,9 +64,7 @@ async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
         }
         let dead = site.busiest_gate().await;
         site.kill_gate(dead);
-        sleep(Duration::from_secs(15)).await;
-        let name = format!("gate-{dead}");
-        site.cluster.run(&["holder", "remove", &name, "--stopped"]);
+        site.remove_dead_gate(dead).await;
         std::fs::write(dir.join("done"), "").unwrap();
     };
     tokio::join!(run_script(&scripts, "wiki_gates.mjs", &args, &[]), faults);

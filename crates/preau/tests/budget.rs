@@ -512,67 +512,6 @@ fn hours(action: &str, more: &str) -> String {
 }
 
 #[tokio::test]
-#[ignore = "long: waits for the calendar"]
-async fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
-    let cluster = Cluster::start(1).await;
-    let apply = |file: &str| cluster.preau_with(&["apply", "-f", "-"], file).ok();
-    let run = |words: &str| cluster.run(&words.split(' ').collect::<Vec<_>>());
-    let shown = |field: &str| cluster.json(&["pool", "show", "ent"])[field].clone();
-    let closed = hours("'close'\nreason = 'classe'", "");
-    assert!(apply(&closed).contains("open -> closed by the calendar"));
-    assert_eq!(shown("mode"), "closed");
-    run("pool open ent");
-    assert!(apply(&closed).starts_with("nothing to change"));
-    run("pool reset ent --all");
-
-    run("pool pause ent --reason repairs");
-    apply(&closed.replace("classe", "cours"));
-    assert_eq!(shown("mode"), "paused");
-    let status = run("status");
-    assert_eq!(status.matches("paused  ").count(), 3, "{status}");
-    // A step after the pause neither opens outside the hours, nor raises the capacity.
-    assert!(run("pool open ent --slots 60000").contains("is closed as before"));
-    assert_eq!(
-        (shown("reason"), shown("capacity")),
-        ("cours".into(), 1_000.into())
-    );
-    run("pool pause ent --region a --reason repairs");
-    for national in ["pool open ent --everyone", "pool reset ent"] {
-        let said = run(national);
-        assert!(said.contains("\"ent\" is paused, by an override"), "{said}");
-        assert!(said.contains("preau pool reset ent --region a"), "{said}");
-        assert_eq!(shown("regions")[0]["mode"], "paused");
-    }
-    run("pool reset ent --all");
-    assert_eq!(
-        (shown("mode"), &shown("regions")[0]["mode"]),
-        ("closed".into(), &"open".into())
-    );
-    let until = ["pool", "pause", "ent", "--reason", "x", "--until", "11h"];
-    assert!(cluster.preau(&until).failed(2).contains("11h00"));
-
-    // The capacity is below the nominals, as only a calendar's can be.
-    let lower = hours("'capacity'\ncapacity = 50", "");
-    apply(&lower);
-    assert_eq!(
-        (shown("mode"), shown("capacity")),
-        ("open".into(), 50.into())
-    );
-    assert!(apply(&lower).starts_with("nothing to change"));
-    apply(&lower.replace("nominal = 400", "nominal = 500"));
-    assert_eq!(shown("capacity"), 50);
-
-    run("pool open ent --everyone --until 3s");
-    testkit::until("the override ends", async || {
-        shown("overrides") == serde_json::json!([])
-    })
-    .await;
-    assert_eq!(shown("capacity"), 50);
-    assert_eq!(shown("regions")[1]["ceiling"], 800);
-    assert_eq!(run("audit --since 1h"), run("audit"), "the end has a time");
-}
-
-#[tokio::test]
 async fn the_diagnosis_names_forgotten_overrides_and_a_school_calendar_that_has_ended() {
     let cluster = Cluster::start(1).await;
     let file = concat!(

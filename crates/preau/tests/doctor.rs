@@ -1,39 +1,6 @@
 //! `preau doctor` beside a real cluster.
 
-use testkit::{Cluster, until};
-
-#[tokio::test]
-#[ignore = "long: waits for elections and timeouts"]
-async fn doctor_names_a_dead_node_and_a_full_set_of_healthy_ones() {
-    let mut cluster = Cluster::start(3).await;
-    let well = cluster.preau(&["doctor"]);
-    // Whether this machine's clock is synchronised is no matter of this test.
-    assert!(
-        well.out.starts_with("No problem found. Checked: ") && well.out.contains("no budget")
-            || well
-                .out
-                .starts_with("WARNING: This machine does not synchronise its clock."),
-        "{well:?}"
-    );
-
-    let dead = cluster.address(3).to_owned();
-    cluster.kill(3);
-    until("doctor finds it", async || {
-        let ran = cluster.preau(&["doctor"]);
-        ran.code == 1
-            && ran.out.starts_with(&format!(
-                "ERROR: node 3 ({dead}) can't be reached from here: "
-            ))
-    })
-    .await;
-
-    cluster.kill(2);
-    let alone = cluster.preau(&["pool", "set", "ent", "--capacity", "5"]);
-    assert!(
-        alone.code != 0 && !alone.err.contains("no node answered"),
-        "{alone:?}"
-    );
-}
+use testkit::Cluster;
 
 #[tokio::test]
 async fn doctor_checks_the_node_of_a_settings_file_and_packs_no_secret() {

@@ -2,7 +2,7 @@
 
 use jiff::{Timestamp, ToSpan as _};
 use serde_json::Value;
-use testkit::{Cluster, eventually};
+use testkit::Cluster;
 
 use crate::class_bookings::{run, with_operators};
 
@@ -313,59 +313,4 @@ async fn import_names_each_wrong_row_and_takes_none() {
             .failed(1)
             .contains("closes the portal")
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: imports 25,000 lessons"]
-async fn full_region_blocks_no_other_owner_and_its_lessons_outlive_a_restore() {
-    let cluster = with_operators().await;
-    let regions = String::from_iter(
-        (0..10).map(|it| format!("[[pool.region]]\nname = 'r{it}'\nnominal = 0\n")),
-    );
-    let pool = "[[pool]]\nname = 'ent'\ncapacity = 200_000\nclass = [{ name = 'everyone' }, { name = 'lessons' }]\n";
-    let budget = format!("{pool}{regions}[[pool.region]]\nname = 'corse'\nnominal = 100_000");
-    cluster.preau_with(&["apply", "-f", "-"], &budget).ok();
-    let soon = (Timestamp::now() + 2.seconds()).strftime("%FT%TZ");
-    run(
-        &cluster,
-        "corse",
-        &format!("booking set ent corse past --pass --slots 1 --at now --ends {soon}"),
-    )
-    .ok();
-    eventually("its end", || async {
-        lessons(&cluster)
-            .is_empty()
-            .then_some(())
-            .ok_or(String::new())
-    })
-    .await;
-
-    let rows = String::from_iter(
-        (0..25_000).map(|it| format!("l{it};corse;lundi;{}h;{0}h15;2\n", 8 + it % 9)),
-    );
-    let file = cluster.file("lessons.csv");
-    std::fs::write(&file, format!("Nom;Région;Jour;Début;Fin;Places\n{rows}")).unwrap();
-    let imported = cluster
-        .preau_as("corse", &["booking", "import", file.to_str().unwrap()])
-        .ok();
-    let one = |region: &str| {
-        format!("booking set ent {region} more --pass --slots 1 --days tue --time 8h --ends 9h")
-    };
-    assert!(
-        run(&cluster, "corse", &one("corse"))
-            .failed(1)
-            .contains("25000 coming lessons")
-    );
-    run(&cluster, "admin", &one("corse")).ok();
-    run(&cluster, "bretagne", &one("bretagne")).ok();
-
-    let backup = cluster.file("backup");
-    cluster.run(&["backup", backup.to_str().unwrap()]);
-    let other = Cluster::start(1).await;
-    other.run(&["restore", backup.to_str().unwrap()]);
-    assert_eq!(
-        other.run(&["booking", "import", file.to_str().unwrap()]),
-        imported
-    );
-    assert_eq!(lessons(&other).len(), 25_002);
 }

@@ -238,7 +238,8 @@ async fn without_a_majority_status_works_and_a_second_signal_stops_a_node() {
     }
     // The node waits for another leader, which can't be elected, so there is time for a second signal.
     cluster.signal(leader, Signal::TERM);
-    std::thread::sleep(std::time::Duration::from_millis(300));
+    let is_stopping = async || cluster.log(leader).contains("node is stopping");
+    testkit::until("the first signal", is_stopping).await;
     cluster.signal(leader, Signal::TERM);
     let (status, err) = (cluster.wait_for_exit(leader).await, cluster.log(leader));
     assert_eq!(status.code(), Some(1), "{err}");

@@ -15,6 +15,7 @@ const ANYWHERE: &str = "kill,pause,bit-flip,rolling-restart,transfer,churn";
 const ON_LOOPBACK: &str = "isolate-leader,one-way,loss,kill";
 
 #[test]
+#[ignore = "long: 20 s of faults"]
 fn cluster_keeps_its_guarantees_through_a_kill_and_a_freeze() {
     let dir = tempfile::tempdir().unwrap();
     let options = ["--rounds", "2", "--fault-seconds", "2", "--loopback"];

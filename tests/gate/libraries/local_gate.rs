@@ -13,7 +13,7 @@ use rustix::process::Signal;
 use testkit::paths::{program, repository};
 use testkit::site::{POOL, REGION};
 use testkit::user::{BROWSER, attribute};
-use testkit::{eventually, free_port, local_gates, until};
+use testkit::{eventually, free_port, local_gates, number, until};
 use tokio::time::sleep;
 
 use super::KINDS;
@@ -115,7 +115,12 @@ async fn seats_and_places_outlast_a_reload_a_killed_gate_and_a_killed_leader() {
     // A teacher goes first.
     let mut teacher = Pupil::log_in(ports[3], "prof-1").await;
     teacher.check_waits().await;
-    sleep(Duration::from_secs(2)).await;
+    until("the cluster knows of the teacher", async || {
+        let region = machine.cluster.json(&["region", "show", POOL, REGION]);
+        let queues = region["queues"].as_array().unwrap().iter();
+        queues.map(|it| number(it, "waiting")).sum::<u64>() > waiting.len() as u64
+    })
+    .await;
     seated.pop().unwrap().get("/logout").await;
     teacher.await_turn(ports[3]).await;
     seated.push(teacher);
@@ -137,6 +142,7 @@ async fn link_of_a_lesson_passes_the_queue_at_each_portal_with_one_seat() {
     for mut leaving in seated {
         leaving.get("/logout").await;
     }
+    // The lesson begins, and the gate learns of it with its next renewal.
     sleep(Duration::from_secs(4)).await;
     for (nth, (kind, port)) in KINDS.iter().zip(ports).enumerate() {
         // Some open the link before their login.

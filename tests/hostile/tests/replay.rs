@@ -83,6 +83,7 @@ fn changed(random: &mut Rng, corpus: &[Vec<u8>]) -> Vec<u8> {
 
 /// One test runs all targets, because memory use is measured for the whole process.
 #[test]
+#[ignore = "long: thousands of inputs"]
 fn every_target_survives_its_corpus_and_random_changes_to_it() {
     for target in TARGETS {
         let corpus = corpus(target);

@@ -37,6 +37,8 @@ pub mod releases;
 pub mod request_kinds;
 mod secret;
 pub mod site;
+pub mod transparency;
+pub mod trial;
 pub mod turnover;
 pub mod user;
 mod wait;

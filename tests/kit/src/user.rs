@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::net;
+use api::reference::Reference;
 use axum::http::Method;
 use axum::http::header::{COOKIE, LOCATION};
 use bytes::Bytes;
@@ -61,6 +62,27 @@ pub fn attribute(page: &Answer, name: &str) -> String {
     let html = String::from_utf8_lossy(&page.body);
     let (_, rest) = html.split_once(&format!(" {name}=\"")).expect(&html);
     rest.split('"').next().unwrap().replace("&#38;", "&")
+}
+
+/// Returns the reference on a waiting page, by which an operator finds its user.
+pub fn reference(page: &Answer) -> String {
+    let is_part = |it: char| it.is_ascii_uppercase() || it.is_ascii_digit() || it == '-';
+    let mut words = page.text().split(|it| !is_part(it));
+    let found = words.find(|it| it.len() == 9 && it.parse::<Reference>().is_ok());
+    found.expect("a reference").into()
+}
+
+/// Follows redirects like a browser that blocks cookies, and returns the page that says so.
+pub async fn page_without_cookies(port: u16, path: &str) -> String {
+    let mut path = path.to_owned();
+    loop {
+        let answer = User::new(port).get(&path, BROWSER).await.unwrap();
+        if !answer.status.is_redirection() {
+            assert_eq!(attribute(&answer, "data-state"), "no-cookies");
+            return answer.text().into();
+        }
+        path = answer.header("location").into();
+    }
 }
 
 /// A user who keeps cookies.

@@ -28,8 +28,8 @@ const WINDOW: usize = 256 << 10;
 /// Delay before the first retransmission of lost bytes.
 const AGAIN_NS: u64 = 200_000_000;
 
-/// The network between all machines. They share the address 127.0.0.1, and a port belongs to the
-/// machine that listens on it. Cheap to clone.
+/// The network between all machines. They share the address 127.0.0.1, or `localhost`, and a port
+/// belongs to the machine that listens on it. Cheap to clone.
 #[derive(Clone)]
 pub struct Net(Arc<Mutex<Inner>>);
 
@@ -377,7 +377,7 @@ impl Network for Net {
 
     fn dial(&self, address: String) -> Dialling {
         let machine = machine::running().expect("only a machine dials");
-        let net = self.clone();
+        let (net, address) = (self.clone(), address.replace("localhost", "127.0.0.1"));
         Box::pin(async move {
             loop {
                 sleep(net.round_trip(machine, &address)).await;

@@ -174,12 +174,6 @@ impl Cluster {
         &mut self.configs[at]
     }
 
-    /// Deletes the data of a stopped node.
-    pub fn delete_data(&self, at: usize) {
-        assert!(self.nodes[at].is_none(), "it is up");
-        std::fs::remove_dir_all(&self.configs[at].data_dir).expect("its directory");
-    }
-
     /// Waits until one of these nodes stops by itself. Returns it, and why it stops.
     pub async fn stopped(&mut self, nodes: &[usize]) -> (usize, String) {
         let stopped = nodes.iter().map(|&at| {

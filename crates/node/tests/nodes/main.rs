@@ -5,7 +5,6 @@
 mod access;
 mod calls;
 mod common;
-mod founding;
 mod last_node;
 mod limits;
 mod membership;

@@ -134,34 +134,6 @@ async fn trial_visit_passes_and_a_reload_changes_the_page() {
 }
 
 #[tokio::test]
-#[ignore = "long: waits while the process is down"]
-async fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
-    let (home, upstream) = (tempfile::tempdir().unwrap(), portal());
-    let school = School::anywhere(home.path(), &upstream, &[]);
-    school.run("pool pause ent --reason travaux").ok();
-    drop(school);
-    std::thread::sleep(std::time::Duration::from_secs(20));
-    let flags = [
-        "--upstream",
-        &upstream,
-        "--capacity",
-        "1",
-        "--listen",
-        "127.0.0.1:0",
-    ];
-    let school = School::start(home.path(), &flags);
-    Browser::default()
-        .visit(school.started["listen"].as_str().unwrap())
-        .await;
-    std::thread::sleep(std::time::Duration::from_secs(10));
-    let region = school.region();
-    assert!(
-        region["queues"][0]["longest_wait_s"].as_u64() > Some(0),
-        "{region}"
-    );
-}
-
-#[tokio::test]
 async fn an_observer_shows_its_counts_and_that_a_pause_has_no_effect() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("gate.toml");

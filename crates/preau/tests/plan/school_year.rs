@@ -77,6 +77,7 @@ fn closed(budget: &str, at: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long: plans a whole year"]
 fn each_region_follows_its_holidays_and_its_clock_through_a_school_year() {
     let (budget, mut school_days) = (budget("school_days = true"), 0);
     for monday in date(2025, 9, 1).series(1.week()).take(52) {

@@ -15,7 +15,7 @@ use crate::command::preau;
 use crate::network::Proxies;
 use crate::node::{self, Node};
 use crate::paths::{program, repository};
-use crate::ports::{free_address, free_port};
+use crate::ports::free_port;
 use crate::process::print_logs;
 use crate::wait::{TIMEOUT, eventually};
 
@@ -142,12 +142,6 @@ impl Cluster {
     /// Starts a node's process.
     pub fn spawn(&mut self, id: u64) {
         self.spawn_with(id, |_| {});
-    }
-
-    /// Starts a node's process on another port.
-    pub fn spawn_elsewhere(&mut self, id: u64) {
-        self.node(id).address = free_address();
-        self.spawn(id);
     }
 
     /// Starts a node's process, after a change to its command.

@@ -59,18 +59,20 @@ async fn answer(State(balancer): State<Arc<Balancer>>, request: Request, portal:
         .map(|(name, value)| (name.as_str(), value.to_str().unwrap()));
     let mut headers = Vec::from_iter(headers);
     headers.push(("x-forwarded-for", "127.0.0.1"));
+    let forward = async |path: &str, headers: &[(&str, &str)], request: Request| {
+        let body = to_bytes(request.into_body(), usize::MAX).await;
+        let sent = balancer.send(&method, path, headers, body.unwrap_or_default());
+        pass_on(sent.await)
+    };
     if target.starts_with("/preau/") {
-        let body = to_bytes(request.into_body(), usize::MAX)
-            .await
-            .unwrap_or_default();
-        return pass_on(balancer.send(&method, &target, &headers, body).await);
+        return forward(&target, &headers, request).await;
     }
     headers.extend([
         ("x-original-uri", &*target),
         ("x-original-method", &*method),
     ]);
-    let ask = async |path| balancer.send("GET", path, &headers, Bytes::new()).await;
-    match ask("/preau/auth").await {
+    let verdict = balancer.send("GET", "/preau/auth", &headers, Bytes::new());
+    match verdict.await {
         Some(verdict) if verdict.status == StatusCode::NO_CONTENT => {
             let mut response = portal.run(request).await;
             for cookie in verdict.headers.get_all(SET_COOKIE) {
@@ -79,7 +81,7 @@ async fn answer(State(balancer): State<Arc<Balancer>>, request: Request, portal:
             response
         }
         Some(verdict) if verdict.status == StatusCode::UNAUTHORIZED => {
-            pass_on(ask("/preau/wait").await)
+            forward("/preau/wait", &headers, request).await
         }
         _ => pass_on(None),
     }

@@ -36,6 +36,16 @@ pub async fn run(line: &str) -> String {
     ran.out
 }
 
+/// Repeats a command line until it succeeds, as an operator does during an election.
+pub async fn operate(line: &str) -> Ran {
+    eventually(line, async || {
+        let ran = preau(line).await;
+        let said = ran.to_string();
+        (ran.code == 0).then_some(ran).ok_or(said)
+    })
+    .await
+}
+
 /// Runs a command line that must succeed, and returns its JSON.
 pub async fn report(line: &str) -> Value {
     serde_json::from_str(&run(&format!("{line} --output json")).await).unwrap()

@@ -35,7 +35,7 @@ enum Signal {
 
 impl Gate {
     /// Writes the gate's file. The gate is the portal's proxy, and also takes its calls.
-    pub(super) fn new(nth: usize, cluster: &Cluster, settings: &str) -> Self {
+    pub fn new(nth: usize, cluster: &Cluster, settings: &str) -> Self {
         let signals = unbounded_channel().0.into();
         let this = Self { nth, signals };
         let (port, admin, api) = (this.port(), this.admin_port(), this.api_port());
@@ -165,6 +165,11 @@ impl Gate {
             assert!(file.contains(old), "no {old} in {file}");
             file.replace(old, new)
         });
+    }
+
+    /// Puts the gate before another portal.
+    pub fn set_upstream(&self, port: u16) {
+        self.edit(&format!(":{PORTAL_PORT}'"), &format!(":{port}'"));
     }
 
     /// Gives the gate, which still has its first name, another one.

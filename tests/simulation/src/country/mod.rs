@@ -11,6 +11,7 @@
 //! | `nodes.rs`, `gates.rs` | start, stop and ask them |
 //! | `session_api.rs` | a portal's calls to a gate |
 //! | `balancer.rs` | a load balancer that asks the gates |
+//! | `servers.rs` | further web servers, plain balancers and front-ends |
 //! | `browsers.rs` | users who wait and browse by themselves |
 //! | `world.rs` | the machines, and how their time passes |
 
@@ -19,6 +20,7 @@ mod browsers;
 mod commands;
 mod gates;
 mod nodes;
+mod servers;
 mod session_api;
 mod story;
 mod world;
@@ -33,11 +35,12 @@ use testkit::{eventually, until, write_secret};
 
 pub use browsers::{Tabs, wait_for_turn};
 pub use commands::{
-    findings, preau, preau_as, preau_with, report, run, try_report, wait_for_finding,
+    findings, operate, preau, preau_as, preau_with, report, run, try_report, wait_for_finding,
     wait_for_health,
 };
 pub use gates::Gate;
-pub use nodes::{Cluster, new_certificate};
+pub use nodes::{Cluster, allow_gates, new_certificate};
+pub use servers::{Server, start_relay, start_site};
 pub use story::{random_stories, stories, story};
 pub use world::{net, pass, pass_until, set_clocks};
 
@@ -120,8 +123,7 @@ impl Plan {
         );
         std::fs::write("budget.toml", budget).unwrap();
         run("apply -f budget.toml").await;
-        new_certificate("gate").await;
-        run("access grant gate front-end").await;
+        allow_gates().await;
         write_secret("keys", run("key new").await);
         write_secret("identity", IDENTITY_SECRET);
         write_secret("portal.secret", PORTAL_SECRET);

@@ -8,6 +8,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -141,21 +142,26 @@ pub fn set_frozen(id: MachineId, is_frozen: bool) {
     });
 }
 
-/// Returns a node's disk, which is empty if it is new.
-pub fn disk(node: MachineId) -> Disk {
+/// Returns a machine's disk. A new one is empty, and belongs to the node with this id.
+pub fn disk(node: MachineId, node_id: u64) -> Disk {
     let world = world();
     let new = || {
-        let dir = std::path::absolute(format!("node-{node}"))?;
-        Disk::new(node, &dir, fastrand::u64(..), world.trace.clone())
+        let mut dirs = (1..).map(|nth| PathBuf::from(format!("node-{node}-disk-{nth}")));
+        let dir = std::path::absolute(dirs.find(|it| !it.exists()).unwrap())?;
+        Disk::new(node_id, &dir, fastrand::u64(..), world.trace.clone())
     };
     let mut disks = world.disks.borrow_mut();
     disks.entry(node).or_insert_with(|| new().unwrap()).clone()
 }
 
-pub fn remove_disk(node: MachineId) {
-    if let Some(disk) = world().disks.borrow_mut().remove(&node) {
-        std::fs::remove_dir_all(disk.dir()).unwrap();
-    }
+/// Takes a node's disk out, and puts another in its place. Without one, it gets an empty disk.
+pub fn swap_disk(node: MachineId, other: Option<Disk>) -> Disk {
+    assert!(!is_up(node), "node {node} is running");
+    let world = world();
+    let mut disks = world.disks.borrow_mut();
+    let own = disks.remove(&node).unwrap();
+    disks.extend(other.map(|it| (node, it)));
+    own
 }
 
 /// Moves time to the next event, and runs the machines that it concerns.

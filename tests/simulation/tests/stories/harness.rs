@@ -51,6 +51,7 @@ fn users_enter_at_two_gates_of_three_nodes() {
 
 /// The trace's hash covers the time and the bytes of everything on the network.
 #[test]
+#[ignore = "long: three runs of a story"]
 fn story_takes_the_same_course_each_time_unless_its_seed_changes() {
     let traces = ["0..1", "0..1", "1..2"].map(|seeds| {
         let mut test = Command::new(std::env::current_exe().unwrap());

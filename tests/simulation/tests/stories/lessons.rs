@@ -5,7 +5,8 @@ use jiff::Timestamp;
 use jiff::ToSpan as _;
 use serde_json::Value;
 use simulation::country::{
-    Country, Gate, findings, pass, pass_until, report, run, story, try_report, wait_for_turn,
+    Cluster, Country, Gate, findings, new_certificate, pass, pass_until, preau_as, preau_with,
+    report, run, story, try_report, wait_for_turn,
 };
 use testkit::site::{IDENTITY_HEADER, POOL, identity};
 use testkit::user::BROWSER;
@@ -171,5 +172,57 @@ fn pupils_with_a_booked_pass_pass_a_long_queue_and_leave_no_slot_idle() {
             is_so.then_some(()).ok_or(booked.to_string())
         })
         .await;
+    });
+}
+
+#[test]
+#[ignore = "long: imports 25,000 lessons"]
+fn full_region_blocks_no_other_owner_and_its_lessons_outlive_a_restore() {
+    story(async || {
+        let cluster = Cluster::start(1..=1).await;
+        let empty = (0..10).map(|it| format!("{{ name = 'r{it}', nominal = 0 }},"));
+        let budget = format!(
+            "[[pool]]\nname = 'ent'\ncapacity = 200_000
+             class = [{{ name = 'everyone' }}, {{ name = 'lessons' }}]
+             region = [{} {{ name = 'bretagne', nominal = 50 }},
+                       {{ name = 'corse', nominal = 100_000 }}]",
+            String::from_iter(empty)
+        );
+        preau_with("apply -f -", &budget).await.ok();
+        for name in ["bretagne", "corse"] {
+            new_certificate(name).await;
+            run(&format!("access grant {name} operator --region {name}")).await;
+        }
+        let lessons = async || {
+            let all = report("booking list").await["bookings"].take();
+            let all = all.as_array().unwrap().iter();
+            all.filter(|it| it["lesson"] == true).count()
+        };
+        let past =
+            "booking set ent corse past --pass --slots 1 --at now --ends 2026-06-15T00:00:20Z";
+        preau_as("corse", past).await.ok();
+        pass(20).await;
+        until("its end", async || lessons().await == 0).await;
+
+        let rows = (0..25_000).map(|it| format!("l{it};corse;lundi;{}h;{0}h15;2\n", 8 + it % 9));
+        let file = format!(
+            "Nom;Région;Jour;Début;Fin;Places\n{}",
+            String::from_iter(rows)
+        );
+        std::fs::write("lessons.csv", file).unwrap();
+        let imported = preau_as("corse", "booking import lessons.csv").await.ok();
+        let one = |region: &str| {
+            format!("booking set ent {region} more --pass --slots 1 --days tue --time 8h --ends 9h")
+        };
+        let refused = preau_as("corse", &one("corse")).await.failed(1);
+        assert!(refused.contains("25000 coming lessons"), "{refused}");
+        run(&one("corse")).await;
+        preau_as("bretagne", &one("bretagne")).await.ok();
+
+        run("backup ent.backup").await;
+        cluster.lose_all_data().await;
+        run("restore ent.backup").await;
+        assert_eq!(run("booking import lessons.csv").await, imported);
+        assert_eq!(lessons().await, 25_002);
     });
 }

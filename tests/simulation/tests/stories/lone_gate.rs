@@ -262,3 +262,23 @@ fn running_gate_keeps_its_region_and_its_slots() {
         }
     });
 }
+
+#[test]
+fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
+    story(async || {
+        let country = Country::with_slots(1).start().await;
+        run("pool pause ent --reason travaux").await;
+        pass(2).await;
+        country.gate(0).kill();
+        country.cluster.kill(1);
+        pass(20).await;
+        country.cluster.spawn(1);
+        country.gate(0).start();
+        country.gate(0).wait_until_ready().await;
+        country.gate(0).user().queue().await;
+        pass(10).await;
+        let region = report(&format!("region show {POOL} {REGION}")).await;
+        let longest_s = region["queues"][0]["longest_wait_s"].as_u64();
+        assert!(longest_s > Some(0), "{region}");
+    });
+}

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use axum::http::Method;
-use simulation::country::{Country, Tabs, pass, preau, story, wait_for_finding};
+use simulation::country::{Country, Tabs, pass, preau, story, wait_for_finding, wait_for_turn};
+use testkit::site::LOGOUT;
 use testkit::user::{BROWSER, SCRIPT, User, fill};
 
 const RULE: &str = "rules = [{ action = 'logout', query = '_task=logout' }]";
@@ -216,5 +217,21 @@ fn address_that_only_looks_like_a_logout_ends_no_session() {
             assert_eq!(pupil.open(path).await, "the portal");
         }
         assert_eq!(pupil.state().await, "seated");
+    });
+}
+
+#[test]
+fn form_after_a_logout_waits_in_no_tab_behind_a_proxy_that_asks_three_gates() {
+    story(async || {
+        let country = Country::with_slots(1).gates(3).settings(RULE).start().await;
+        let [mut computer, mut next] = fill(country.start_balancer().await).await;
+        assert_eq!(computer.status(LOG_OUT, BROWSER).await, 200);
+        wait_for_turn(&mut next, 2 * LOGOUT.as_secs()).await;
+        assert_eq!(fetch(&mut computer.clone(), "/", "a=b").await, 429);
+        // The second attempt comes with a ticket.
+        for _ in 0..2 {
+            assert_eq!(fate(&country, &mut computer, NAMELESS).await, "dropped");
+        }
+        assert_eq!(computer.state().await, "waiting");
     });
 }

@@ -338,21 +338,6 @@ async fn answer_that_the_portal_breaks_off_begins_at_the_browser_too() {
 }
 
 #[tokio::test]
-#[ignore = "long: waits for the gate to stop"]
-async fn gate_that_stops_answers_a_form_that_is_still_at_the_portal() {
-    let setup = start_with(|it| it.limits.upstream_s = 600).await;
-    let mut user = setup.connect().await;
-    send(&mut user, "POST /never", PAGE, 9).await;
-    testkit::until("the form", async || setup.count("post") == 1).await;
-    drop(setup);
-    let (status, page) = answer(&mut user).await;
-    assert!(
-        status == 504 && page.contains("Nous ne savons pas si"),
-        "{page}"
-    );
-}
-
-#[tokio::test]
 async fn headers_of_the_hop_cannot_remove_those_of_the_gate() {
     let setup = start().await;
     let headers = "Connection: x-forwarded-for, host, x-own\r\nX-Own: 1\r\nHost: b\r\nTE: gzip\r\n";

@@ -129,6 +129,7 @@ fn stage(seed: u64) -> Stage {
 }
 
 #[test]
+#[ignore = "long: every pair of settings"]
 fn settings_that_work_alone_work_in_pairs() {
     stories(0..PAIRS.len() as u64, async |seed| {
         let steps = PAIRS[seed as usize % PAIRS.len()];

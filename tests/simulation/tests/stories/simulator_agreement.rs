@@ -1,12 +1,13 @@
-//! The simulator and a real cluster play the same short script, and must admit the users in the same order.
+//! `preau replay` and a cluster play the same short script, and must admit the users in the same
+//! order.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use client::{FrontEnd, Holder, QueueAnswer};
 use sim::{Morning, PolicyKind, Scenario, ScriptedUser};
-use testkit::Cluster;
-use tokio::time::sleep;
+use simulation::country::{Cluster, allow_gates, preau_with, story};
+use tokio::time::{Instant, sleep};
 
 const SLOTS: usize = 6;
 const CLASSES: [&str; 3] = ["teachers", "exam", "everyone"];
@@ -100,35 +101,28 @@ name = "normandie"
 nominal = 6
 "#;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: 20 s"]
-async fn simulator_and_cluster_admit_users_in_the_same_order() {
-    let script = script();
-    let scenario = Scenario::parse(SCENARIO).unwrap();
-    let simulated = Morning::scripted(scenario, 1, script.clone()).admissions(PolicyKind::Preau);
-    let simulated: Vec<u32> = simulated.into_iter().map(|(user, _)| user).collect();
+#[test]
+fn simulator_and_cluster_admit_users_in_the_same_order() {
+    story(async || {
+        let (script, scenario) = (script(), Scenario::parse(SCENARIO).unwrap());
+        let replayed = Morning::scripted(scenario, 1, script.clone()).admissions(PolicyKind::Preau);
+        let replayed = Vec::from_iter(replayed.into_iter().map(|(user, _)| user));
 
-    let cluster = Cluster::start(3).await;
-    let budget = cluster.file("budget.toml");
-    std::fs::write(&budget, BUDGET).unwrap();
-    cluster.run(&["apply", "-f", budget.to_str().unwrap()]);
-    let front_ends = [
-        connect(&cluster, "normandie-1").await,
-        connect(&cluster, "normandie-2").await,
-    ];
-    let played = play(&front_ends, &script).await;
+        let cluster = Cluster::start(1..=3).await;
+        preau_with("apply -f -", BUDGET).await.ok();
+        allow_gates().await;
+        let front_ends = [
+            connect(&cluster, "normandie-1").await,
+            connect(&cluster, "normandie-2").await,
+        ];
+        let played = play(&front_ends, &script).await;
 
-    // Users are admitted in pairs, and the order within a pair is open.
-    assert_eq!(in_pairs(&played), in_pairs(&simulated));
-    assert_eq!(played.len(), 2 * SLOTS, "{played:?}");
-    let teacher = script
-        .iter()
-        .position(|scripted| scripted.class == 0)
-        .unwrap();
-    assert!(
-        played[SLOTS..SLOTS + 2].contains(&(teacher as u32)),
-        "{played:?}"
-    );
+        // Users are admitted in pairs, and the order within a pair is open.
+        assert_eq!(in_pairs(&played), in_pairs(&replayed));
+        assert_eq!(played.len(), 2 * SLOTS, "{played:?}");
+        let teacher = script.iter().position(|it| it.class == 0).unwrap() as u32;
+        assert!(played[SLOTS..SLOTS + 2].contains(&teacher), "{played:?}");
+    });
 }
 
 /// Groups the users by the order of their admission: the first six, then pairs.
@@ -141,7 +135,7 @@ fn in_pairs(admitted: &[u32]) -> Vec<BTreeSet<u32>> {
 }
 
 async fn connect(cluster: &Cluster, name: &str) -> FrontEnd {
-    let front_end = Holder::on(Ok(cluster.nodes()))
+    let front_end = Holder::on(Ok(cluster.nodes_as("gate")))
         .pool("ent")
         .region("normandie")
         .name(name)
@@ -156,15 +150,12 @@ struct User {
     ends: Option<Instant>,
 }
 
-/// Plays the script in real time, and returns the users in the order of their admission.
+/// Plays the script and returns the users in the order of their admission.
 async fn play(front_ends: &[FrontEnd; 2], script: &[ScriptedUser]) -> Vec<u32> {
     let begin = Instant::now();
-    // A busy machine is later than the script. The first sessions of 60 s end after 67 s.
-    let end =
-        |admitted: usize| begin + Duration::from_secs(if admitted < 2 * SLOTS { 50 } else { 19 });
     let mut users: Vec<Option<User>> = script.iter().map(|_| None).collect();
     let mut admitted = Vec::new();
-    while Instant::now() < end(admitted.len()) {
+    while begin.elapsed() < Duration::from_secs(19) {
         for (i, (scripted, user)) in script.iter().zip(&mut users).enumerate() {
             let front_end = &front_ends[usize::from(scripted.front_end)];
             let has_arrived = begin.elapsed() >= Duration::from_millis(scripted.arrival_ms.into());
@@ -186,7 +177,6 @@ async fn play(front_ends: &[FrontEnd; 2], script: &[ScriptedUser]) -> Vec<u32> {
             };
             *user = Some(match turn {
                 QueueAnswer::Seated { seat, .. } => {
-                    println!("user {i} is in after {:.1?}", begin.elapsed());
                     admitted.push(i as u32);
                     User {
                         token: seat,
