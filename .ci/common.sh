@@ -90,12 +90,36 @@ nextest() {
 }
 
 # nextest's filters for the tiers that tests name in their `ignore` attributes.
+upgrade_tier=$(python3 .ci/tier.py upgrade)
 release_tier=$(python3 .ci/tier.py release)
 manual_tier=$(python3 .ci/tier.py manual)
 
-# Runs the ignored tests that a filter chooses, unless they name another tier than `long`.
+# What the last release and today's program exchange or store, and the tests of that.
+FORMATS=(proto tests/kit/src/releases.rs tests/{cluster,gate}/upgrade*.rs
+    crates/quota/src/{codec.rs,messages,snapshot} crates/store/src
+    crates/node/src/raft/{encoding.rs,network,version.rs} crates/node/src/history/day_file.rs
+    crates/client/src/{lease/file.rs,tokens} crates/front_end/src/{gates/messages.rs,tokens}
+    crates/gate/src/region/{messages,transport}.rs)
+CHECKED_FORMATS=.ci/checked_formats
+
+# Prints a checksum of these files, and of the version of Raft's library.
+formats() {
+    {
+        find "${FORMATS[@]}" -type f -print0 | LC_ALL=C sort -z | xargs -0 cat
+        grep -A 1 '^name = "openraft"$' Cargo.lock
+    } | git hash-object --stdin
+}
+
+# Whether `upgrade` has yet to pass with today's formats and protocols.
+formats_have_changed() {
+    [ "$(formats)" != "$(cat "$CHECKED_FORMATS")" ]
+}
+
+# Runs the ignored tests of the tier `long` that a filter chooses, and those of `upgrade` if needed.
 long_tests() {
-    nextest --run-ignored only -E "($1) - $release_tier - $manual_tier"
+    local filter="($1) - $release_tier - $manual_tier"
+    formats_have_changed || filter+=" - $upgrade_tier"
+    nextest --run-ignored only -E "$filter"
 }
 
 # Builds outside the tests' directory start from its dependencies. Inside it, they would hold the

@@ -1,4 +1,4 @@
-"""Prints nextest's filter for the tests of a tier: `long`, `release` or `manual`.
+"""Prints nextest's filter for the tests of a tier: `long`, `upgrade`, `release` or `manual`.
 
 A test names its tier in its reason for being ignored, as in `#[ignore = "long: a crowd"]`.
 nextest can't read reasons, so the filter lists the names of the functions.
@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-TIERS = ("long", "release", "manual")
+TIERS = ("long", "upgrade", "release", "manual")
 IGNORED = re.compile(r"^\s*#\[ignore(.*?)\]\s.*?\bfn (\w+)", re.DOTALL | re.MULTILINE)
 
 

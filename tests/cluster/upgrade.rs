@@ -15,7 +15,7 @@ use crate::load::Load;
 const MAX_GAP: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "upgrade: builds the release"]
 async fn cluster_is_upgraded_from_the_last_release_and_taken_back_under_load() {
     let Some(old) = releases::last() else {
         return;
@@ -39,7 +39,7 @@ async fn cluster_is_upgraded_from_the_last_release_and_taken_back_under_load() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "upgrade: builds the release"]
 async fn upgrade_in_an_emergency_changes_nothing_in_force_and_undo_works_across_it() {
     let Some(old) = releases::last() else {
         return;
@@ -128,7 +128,7 @@ async fn lowered_pool_of_older_releases_keeps_its_capacity_and_exports_a_plain_f
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "upgrade: builds the release"]
 async fn emergency_commands_work_through_any_node_in_the_middle_of_an_upgrade() {
     let Some(old) = releases::last() else {
         return;
@@ -217,7 +217,7 @@ async fn node_stops_beside_older_releases_and_can_go_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "upgrade: builds the release"]
 async fn node_stops_beside_a_cluster_that_is_held_at_an_older_version() {
     if let Some(old) = releases::last() {
         let held = format!("--max-cluster-version={}", old.cluster_version - 1);
@@ -342,7 +342,7 @@ async fn backup_of_release_0_7_0_is_restored_with_its_host_its_lesson_and_its_pa
 
 /// CI runs this beside the tests that wait, ahead of the tests that need the program.
 #[test]
-#[ignore = "long: builds the release ahead of time"]
+#[ignore = "upgrade: builds the release ahead of time"]
 fn last_release_builds() {
     check_version(releases::last());
 }

@@ -18,7 +18,7 @@ const RULES: &str = "[[pool.calendar]]\nname = 'exam'\nat = '2100-06-15 08:00'\n
                      at = '2100-06-15 12:00'\naction = 'resume'\n[[pool.class]]\nname = 'teachers'";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "upgrade: builds the release"]
 async fn all_that_the_last_release_has_stored_works_after_an_upgrade() {
     if let Some(old) = releases::last() {
         upgrade(&old).await;

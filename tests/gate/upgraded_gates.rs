@@ -1,15 +1,14 @@
-//! Three gates of the last release are upgraded one by one, before a full portal.
+//! Three gates are upgraded one by one, before a full portal.
 
 use std::cell::Cell;
+use std::path::Path;
 use std::time::Duration;
 
 use testkit::full::SLOTS;
 use testkit::paths::program;
 use testkit::portal::id;
-use testkit::releases::Release;
 use testkit::user::{BROWSER, User};
 use testkit::{Cluster, eventually, releases};
-use tokio::time::sleep;
 
 use crate::full::Full;
 use crate::proxy_process::Proxy;
@@ -19,18 +18,24 @@ use crate::site::Site;
 const ADMISSIONS: usize = 6;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the release"]
+#[ignore = "upgrade: builds the release"]
 async fn gates_of_the_last_release_are_upgraded_one_by_one_while_users_come_and_go() {
     if let Some(old) = releases::last() {
-        upgrade_while_users_come_and_go(&old).await;
+        upgrade_while_users_come_and_go(&old.program).await;
     }
 }
 
-async fn upgrade_while_users_come_and_go(old: &Release) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: restarts three nodes and three gates"]
+async fn gates_with_todays_protocols_are_upgraded_one_by_one_while_users_come_and_go() {
+    upgrade_while_users_come_and_go(&program()).await;
+}
+
+async fn upgrade_while_users_come_and_go(old: &Path) {
     let Some(haproxy) = Proxy::Haproxy.find_or_skip().await else {
         return;
     };
-    let mut full = Full::on(Cluster::start_program(&old.program).await).await;
+    let mut full = Full::on(Cluster::start_program(old).await).await;
     let balancer = Proxy::Haproxy.start(&haproxy, &full.site).await;
     full.users.ports = vec![balancer.port];
     full.users.check_unnoticed(3).await;
@@ -42,8 +47,7 @@ async fn upgrade_while_users_come_and_go(old: &Release) {
             full.site.stop_gate(nth).await;
             start_gate(&mut full.site, nth).await;
             full.site.wait_until_met().await;
-            // The balancer has to notice that the gate is back.
-            sleep(Duration::from_secs(3)).await;
+            balancer.wait_until_haproxy_uses_all().await;
             let wanted = admitted.get() + ADMISSIONS;
             eventually("admissions", || async {
                 let short = wanted.saturating_sub(admitted.get());
