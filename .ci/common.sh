@@ -94,7 +94,7 @@ upgrade_tier=$(python3 .ci/tier.py upgrade)
 release_tier=$(python3 .ci/tier.py release)
 manual_tier=$(python3 .ci/tier.py manual)
 
-# What the last release and today's program exchange or store, and the tests of that.
+# The files that define stored formats and protocols, and the tests of upgrades.
 FORMATS=(proto tests/kit/src/releases.rs tests/{cluster,gate}/upgrade*.rs
     crates/quota/src/{codec.rs,messages,snapshot} crates/store/src
     crates/node/src/raft/{encoding.rs,network,version.rs} crates/node/src/history/day_file.rs

@@ -28,7 +28,7 @@ calendar = [
   { name = 'exam-done', at = '2100-06-15 12:00', action = 'resume' },
 ]";
 
-/// Changes that the snapshot has, and those that only the log has.
+/// Commands before the snapshot, and commands in the log after it.
 const CHANGES: [&[&str]; 2] = [
     &[
         "lease take ent bretagne portal-1 --wanted 40",
@@ -50,7 +50,7 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// Returns what the commands of the nodes' own release show of all that was stored by this minute.
+/// Returns the data that was stored before this minute, as the nodes' own program prints it.
 fn read(cluster: &Cluster, minute: Timestamp) -> Value {
     let print = |line: &str| cluster.own_preau(&words(&format!("{line} --output json")));
     let part = |line: &str, key: &str| print(line).json()[key].take();

@@ -259,7 +259,9 @@ impl User {
                     return (part == 200).then_some(answer).ok_or(part.to_string());
                 }
                 if !answer.status.is_redirection() {
-                    return Err(format!("{path}: {}", answer.status));
+                    let state = answer.text().split("data-state=\"").nth(1);
+                    let state = state.and_then(|it| it.split('"').next());
+                    return Err(format!("{path}: {}, {state:?}", answer.status));
                 }
                 path = answer.header(LOCATION.as_str()).to_owned();
                 if !path.starts_with('/') {

@@ -6,7 +6,7 @@ use testkit::user::User;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-/// Polls as the waiting page does, until the user is in. Returns the time that this took.
+/// Polls as the waiting page does, until the user has a seat. Returns the time that this took.
 ///
 /// # Panics
 /// If the user loses their place, or waits for longer than `patience_s`.
@@ -22,14 +22,16 @@ pub async fn wait_for_turn(user: &mut User, patience_s: u64) -> Duration {
         let pause_s = status["ask_in_s"].as_u64().unwrap();
         assert!(
             began.elapsed().as_secs() + pause_s <= patience_s,
-            "{status}"
+            "the user is still {} after {:.0?}: {status}",
+            status["state"],
+            began.elapsed()
         );
         sleep(Duration::from_secs(pause_s)).await;
     }
 }
 
-/// Open tabs that keep their users' places, until this is dropped. A user whose turn has come
-/// stays active.
+/// Open tabs that keep their users' places, until this is dropped. They ask only the gate, so
+/// the portal doesn't count their users. A session stays active through them.
 pub struct Tabs(#[expect(dead_code, reason = "it ends the tasks")] JoinSet<()>);
 
 impl Tabs {

@@ -85,13 +85,13 @@ impl Plan {
 
     /// Adds lines to the pool in `budget.toml`.
     pub fn pool(self, lines: &str) -> Self {
-        let pool = lines.into();
+        let pool = format!("{}{lines}\n", self.pool);
         Self { pool, ..self }
     }
 
     /// Adds lines to the file of each gate.
     pub fn settings(self, lines: &str) -> Self {
-        let settings = lines.into();
+        let settings = format!("{}{lines}\n", self.settings);
         Self { settings, ..self }
     }
 

@@ -99,11 +99,14 @@ fn pupil_gets_in_once_a_pause_has_ended() {
     story(async || {
         let country = Country::with_slots(10).start().await;
         run("pool pause ent --reason 'Work on the portal'").await;
+        // The gate learns of it with its next renewal.
         pass(2).await;
         let mut pupil = country.gate(0).user();
         pupil.queue().await;
         run("pool open ent").await;
         wait_for_turn(&mut pupil, 60).await;
+        pupil.get_in().await;
+        assert_eq!(country.portal.requests().max_concurrent(), 1);
     });
 }
 

@@ -1,4 +1,4 @@
-//! The history outlasts its nodes, and the tools name every loss of it.
+//! The recorded history survives the replacement of nodes, and commands report any loss.
 
 use jiff::Timestamp;
 use serde_json::Value;
