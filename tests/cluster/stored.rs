@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use testkit::golden::assert_kept;
 use testkit::paths::repository;
 use testkit::wall_clock::{FakeTime, set_offset};
-use testkit::{Cluster, releases, sh, until, within};
+use testkit::{Cluster, Ran, releases, sh, until, within};
 
 const BUDGET: &str = "
 access = [{ name = 'marie', role = 'operator', regions = ['corse'] }]
@@ -50,10 +50,9 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// Returns the data that was stored before this minute, as the nodes' own program prints it.
-fn read(cluster: &Cluster, minute: Timestamp) -> Value {
-    let print = |line: &str| cluster.own_preau(&words(&format!("{line} --output json")));
-    let part = |line: &str, key: &str| print(line).json()[key].take();
+/// Returns the data that was stored before this minute. `preau` runs a command line.
+fn read(preau: impl Fn(&str) -> Ran, minute: Timestamp) -> Value {
+    let part = |line: &str, key: &str| preau(&format!("{line} --output json")).json()[key].take();
     let fields = |rows: Value, keys: &[&str]| {
         let rows = rows.as_array().unwrap().iter();
         Value::from_iter(rows.map(|row| Value::from_iter(keys.iter().map(|it| row[it].clone()))))
@@ -95,21 +94,32 @@ async fn data_directories_of_releases_open_whole_and_take_changes() {
         let [archive, dir] = [sample.with_extension("tar.gz"), cluster.file("")];
         let [archive, dir] = [&archive, &dir].map(|it| it.to_str().unwrap());
         sh("tar", &["-xzf", archive, "-C", dir]).unwrap();
-        // With today's date, the node would drop the history and the pass for their age.
+        // With today's date, the history and the pass would be too old, and the lesson another one.
         let clock = cluster.file("clock");
         let ago_s = Timestamp::now().as_second() - minute.as_second();
         set_offset(&clock, 60 - ago_s).unwrap();
+        let address = cluster.address(1).to_owned();
+        let preau = |line: &str| {
+            let mut command = testkit::command();
+            fake_time.preload(
+                command.args(words(line)).env("PREAU_NODES", &address),
+                &clock,
+            );
+            Ran::with_input(&mut command, "")
+        };
 
-        for capacity in ["600", "700"] {
+        for capacity in [600, 700] {
             cluster.spawn_with(1, |node| fake_time.preload(node, &clock));
             cluster.leader().await;
+            // The directory has the port of its recording, which another test may use now.
+            preau(&format!("member move 1={address}")).ok();
             until("the newest cluster version", async || {
-                cluster.json(&["status"])["cluster_version"] == quota::NEWEST_VERSION
+                preau("status --output json").json()["cluster_version"] == quota::NEWEST_VERSION
             })
             .await;
-            let shown = read(&cluster, minute).to_string();
+            let shown = read(preau, minute).to_string();
             assert_kept(&stored["shown"].to_string(), &shown);
-            cluster.run(&["pool", "capacity", "ent", capacity]);
+            preau(&format!("pool capacity ent {capacity}")).ok();
             assert!(cluster.terminate(1).await.success());
         }
     }
@@ -149,7 +159,8 @@ async fn record_the_data_directory_of_the_last_release() {
     };
     let passed = within(Duration::from_secs(70), "the minute", has_passed);
     passed.await.unwrap();
-    let stored = json!({ "minute": minute.to_string(), "shown": read(&cluster, minute) });
+    let shown = read(|line| cluster.own_preau(&words(line)), minute);
+    let stored = json!({ "minute": minute.to_string(), "shown": shown });
     cluster.kill(1);
     fs::create_dir_all(folder()).unwrap();
     let [archive, dir] = [sample.with_extension("tar.gz"), cluster.file("")];
