@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use preau::crowd::{Crowd, Tally};
 use rustix::process::Signal;
-use serde_json::Value;
 use testkit::network::{OWN_ADDRESS, Proxies};
 use testkit::{Cluster, Process, TIMEOUT, eventually, free_port, until, within, without_settings};
 
@@ -311,19 +310,19 @@ impl Site {
         drop(self.gates[nth].process.take().expect("a running gate"));
     }
 
-    /// Waits until `doctor` misses a killed gate, and removes it as an operator then does.
+    /// Waits until the others go on without a gate that was just killed, and removes that one.
     pub async fn remove_dead_gate(&self, nth: usize) {
+        let log = |nth| std::fs::read_to_string(self.gate_file(nth, "log")).unwrap();
+        let others = (0..self.gates.len()).filter(|&it| it != nth);
+        for (other, known) in Vec::from_iter(others.map(|it| (it, log(it).len()))) {
+            let goes_on = within(3 * TIMEOUT, "the takeover", async || {
+                let news = log(other).split_off(known);
+                let has_noticed = news.contains("the region goes on without a gate");
+                has_noticed.then_some(()).ok_or(news)
+            });
+            goes_on.await.unwrap();
+        }
         let name = format!("gate-{nth}");
-        let is_it = |it: &Value| {
-            let problem = it["problem"].as_str().unwrap();
-            problem.contains(&name) && problem.contains("has not reported")
-        };
-        let missed = within(3 * TIMEOUT, "the dead gate", async || {
-            let findings = self.cluster.findings()?;
-            let is_missed = findings.iter().any(is_it);
-            is_missed.then_some(()).ok_or(format!("{findings:?}"))
-        });
-        missed.await.unwrap();
         self.cluster.run(&["holder", "remove", &name, "--stopped"]);
     }
 
