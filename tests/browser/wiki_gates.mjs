@@ -19,7 +19,9 @@ try {
   const refused = [];
   writer.page.on('response', (answer) => {
     const isRefusal = answer.status() === 429 || answer.status() >= 500;
-    if (isRefusal || answer.url().includes('/preau/')) refused.push(answer.url());
+    // The gate's script loads and polls in every page, which stops no one.
+    const isGatesPage = answer.request().isNavigationRequest() && answer.url().includes('/preau/');
+    if (isRefusal || isGatesPage) refused.push(answer.url());
   });
   const state = async () => (await (await waiter.request.get(`${BASE}/preau/turn`)).json()).state;
 
