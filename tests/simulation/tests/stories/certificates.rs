@@ -57,7 +57,7 @@ fn every_certificate_is_replaced_without_losing_a_lease() {
             cluster.leases(POOL).await[0].seq > before.seq + 1
         })
         .await;
-        assert_eq!(before.lease_id, lease);
+        assert_eq!(cluster.leases(POOL).await[0].lease_id, lease);
         holder.close().await;
         assert_eq!(cluster.leases(POOL).await, []);
     });

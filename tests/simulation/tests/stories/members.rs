@@ -68,7 +68,10 @@ fn diagnosis_names_a_dead_node_and_a_full_set_of_healthy_ones() {
             "{well}"
         );
         cluster.kill(3);
-        let error = format!("ERROR: node 3 ({}) can't be reached", cluster.address(3));
+        let error = format!(
+            "ERROR: node 3 ({}) can't be reached from here: ",
+            cluster.address(3)
+        );
         until("doctor finds it", async || {
             let ran = preau("doctor").await;
             ran.code == 1 && ran.out.starts_with(&error)
