@@ -67,8 +67,7 @@ fn delay(machines: &[u64], one_way_ms: u64) {
 fn front_ends_get_the_reason_of_a_pause_from_any_node() {
     story(async || {
         let cluster = start(3).await;
-        let leader = cluster.leader().await;
-        let follower = leader % 3 + 1;
+        let [leader, follower, _] = cluster.roles().await;
         let taken = preau_as(
             "gate",
             "lease take ent normandie portal-7 --wanted 0 --output json",
@@ -166,7 +165,7 @@ fn commands_work_at_a_round_trip_of_two_seconds() {
 fn nodes_commit_and_elect_at_a_round_trip_of_600_ms() {
     story(async || {
         let cluster = start(3).await;
-        let next = cluster.leader().await % 3 + 1;
+        let [_, next, _] = cluster.roles().await;
         delay(&[1, 2, 3, OPERATOR], 300);
         run("pool set ent --capacity 105").await;
         assert_eq!(findings().await, [Value::Null; 0]);
@@ -186,7 +185,7 @@ fn machine_of_a_member_founds_no_cluster_and_can_replace_that_member() {
         cluster.kill(3);
         cluster.replace(3, 13).await;
         until("the members call", async || {
-            let status = testkit::reads::status(&cluster.node(13)).await;
+            let status = cluster.status(13).await;
             status.is_ok_and(|it| !it.claimed_by.is_empty())
         })
         .await;
